@@ -66,6 +66,11 @@ class DrainRecord:
                 roles[id] = before
         return roles
 
+    @property
+    def changed(self) -> list[int]:
+        """The ids of the members whose roles the drain itself has changed."""
+        return [id for id, (before, after) in self.roles.items() if before != after]
+
     def save(self) -> None:
         """Write the record atomically. Raises ConfigurationError."""
         facts = {

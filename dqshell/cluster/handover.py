@@ -24,7 +24,7 @@ from .node import Node, View
 from .policy import Policy
 from .probe import Watcher, once_led
 from .target import Target
-from .transfer_guards import between_writes
+from .transfer_guards import between_writes, database_to_lock
 
 _log = Logger(__name__)
 
@@ -87,11 +87,12 @@ def hand_over(
         return 0.0
     policy = policy or Policy()
     old, new = plan.leader.address, plan.next_leader.address
+    database = database_to_lock(plan.view, target.network, policy)
     with target.network.connect(old) as connection:
         is_lost_for_good = identify(connection).may(KEEPS_TRANSACTIONS)
         _wait_until_informed(new, connection.cluster(), target)
         with ExitStack() as write_lock:
-            write_lock.enter_context(between_writes(old, policy.database, target.network, listener or Listener()))
+            write_lock.enter_context(between_writes(old, database, target.network, listener or Listener()))
             begun = monotonic()
             try:
                 refusal = _request(plan, connection, target.wait)

@@ -232,6 +232,7 @@ def remove(members: Members, node: Member) -> Plan:
 def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
     """Take from `node` everything that the cluster would miss while it is down: the leadership, and its vote.
 
+        its application chooses the roles    leave them to it (see `_leaves_roles_alone`)
         its vote is not needed               give it up (one of an even number of votes)
         a stand-by or spare can take it      promote that one first, then demote the node, so the tolerance never drops
         the node is already down             demote it first, because a dead voter only makes a majority harder to reach
@@ -246,7 +247,7 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
 
     handover = _hand_over(members, node, later)
     vote_kept = plan(*handover)
-    if node.role != VOTER:
+    if node.role != VOTER or _leaves_roles_alone(node, vote_kept):
         return vote_kept
     demote = AssignStep(node.id, node.address, SPARE)
     vote_given_up = plan(*handover, demote)
@@ -259,6 +260,23 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
     if tolerated > Standing(vote_kept.meanwhile).tolerates and not vote_given_up.dangers:
         return vote_given_up
     return vote_kept
+
+
+def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
+    """An application hands a vote over itself, at the shutdown or when it misses the node. We step in only if the
+    cluster would otherwise stop, and no member can be left with a wrong copy of its role."""
+    if not node.is_managed:
+        return False
+    return Standing(vote_kept.meanwhile).works or not may_lend_vote(node, vote_kept.before)
+
+
+def may_lend_vote(node: Member, members: Members) -> bool:
+    """Whether another member may hold the vote of `node` for a while, and give it back, without the application.
+
+    One that keeps a copy of the role notes the loss of the vote with the next heartbeat, but not its return. Of two
+    members, though, only one votes. The other does not know that it leads, and so sends no heartbeat.
+    """
+    return not node.keeps_role or len(members) == 2
 
 
 def _promote_and_hand_over(members: Members, node: Member, successor: Member, later: Collection[int]) -> list[Step]:

@@ -20,8 +20,10 @@ class Policy:
 
     preferred       the nodes that should lead, the best one first
     never           the nodes that should not lead
-    databases       the databases that are known to exist, in which a new leader can be asked a query
-    database        one that exists, whose write transactions may end before the leadership moves; or ""
+    databases       the databases that earlier commands have found
+    database        the application's database according to the settings, which need not exist; or ""
+    existing        the databases that may be opened (see known_databases.py); None until they are looked up
+    awaits_writes   let a running write transaction end before the leadership moves
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
     """
@@ -30,18 +32,22 @@ class Policy:
     never: Sequence[str] = ()
     databases: Databases | None = None
     database: str = ""
+    existing: list[str] | None = None
+    awaits_writes: bool = True
     awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)
     _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the product for names takes a query
 
     def members(self, view: View) -> list[Member]:
-        """The members of the view, each with how well it suits as a leader."""
+        """The members of the view, each with how well it suits as a leader, and with who chooses its role."""
         places = {self._address(name, view): place for place, name in reversed(list(enumerate(self.preferred)))}
         nodes = {node.address: node for node in view.nodes}
         return [
             member.changed(
                 avoided=self._why_avoided(nodes[member.address], view),
                 preference=places.get(member.address, NOT_PREFERRED),
+                is_managed=view.product is not None,
+                keeps_role=view.product is not None and view.product.keeps_role,
             )
             for member in view.members()
         ]

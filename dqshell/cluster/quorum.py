@@ -34,6 +34,8 @@ class Member:
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
     preference     its place among the preferred leaders, from 0
+    is_managed     its application chooses the roles, as all that we know do
+    keeps_role     its application would not learn of a role that we give it (see Product.keeps_role)
     """
 
     id: int
@@ -53,6 +55,8 @@ class Member:
     needs_restart: bool = False
     avoided: str = ""
     preference: int = NOT_PREFERRED
+    is_managed: bool = False
+    keeps_role: bool = False
 
     @property
     def answers(self) -> bool:
@@ -69,6 +73,13 @@ class Member:
     def drained_by_others(self) -> bool:
         """Whether somebody else works on it, who will also undrain it."""
         return self.marker is not None and not self.drained_here
+
+    @property
+    def maintenance(self) -> str:
+        """A sentence about its drain marker. Only a rolling restart sets that again after the restart."""
+        assert self.marker is not None
+        since = "is not back in service yet" if self.marker.is_rolling else "has not restarted since"
+        return f"{self.address} was {self.marker}, and {since}"
 
     def changed(self, **facts: Any) -> Member:
         """A copy with some attributes changed."""

@@ -13,6 +13,8 @@ from .node import Node, View
 from .probe import Poller, look
 from .target import Target
 
+_REFILL = 5.0  # seconds in which a leader may fill an empty node that has kept its id
+
 
 class PatientPoller(Poller):
     """A poller that gives the `awaited` nodes the whole --timeout to answer.
@@ -82,25 +84,43 @@ def _check_that_one_is_meant(view: View, target: Target) -> None:
         )
 
 
-def wait_until_followed(address: str, target: Target, listener: Listener) -> None:
+def wait_until_followed(address: str, target: Target, listener: Listener, had_data: bool = False) -> None:
     """Wait until the node at `address` answers, follows the leader that a majority has, and lists the same members.
 
-    Raises TimedOut, NoLeader, Refused (it is no longer a member).
+    Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
     """
     clock = PatientPoller(target, listener, [address])
+    last_hope = 0.0  # when it last did not look wiped
     while True:
         view = clock.look_with_leader()
         node = next((found for found in view.nodes if found.address == address), None)
         if node is None or node.role is None:
             raise Refused(f"{address} is no longer a member of this cluster")
         problem = _why_not_back(node, view)
-        if not problem:
-            return
+        is_wiped = had_data and (node.is_replaced or (node.is_online and not node.members))
+        if not is_wiped:
+            last_hope = clock.elapsed
+            if not problem:
+                return
+        elif clock.elapsed - last_hope > _REFILL or clock.left <= 0:
+            raise _must_be_replaced(node, view)
+        problem = problem or "has no data"
         if not clock.keep_waiting(f"{address}: {problem}"):
             raise TimedOut(
                 f"after {target.wait:g} s {address} is not back: {problem}",
                 advice="--wait allows more time, and --timeout more for each answer.",
             )
+
+
+def _must_be_replaced(node: Node, view: View) -> Refused:
+    remove = shell_command("dqshell", "remove", node.address)
+    if view.product is not None:
+        remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=True) or remove
+    return Refused(
+        f"{node.address} has come back without its data, so it is no longer the same member",
+        advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}`, and "
+        "add it again as a new member.",
+    )
 
 
 def _why_not_back(node: Node, view: View) -> str:

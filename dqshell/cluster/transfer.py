@@ -23,6 +23,7 @@ from ..errors import (
 from ..system.log import Logger
 from .choice import best_leader
 from .handover import CHECK_THE_NETWORK, TransferPlan, hand_over
+from .known_databases import known_databases
 from .node import Node, View
 from .policy import Policy
 from .survey import PatientPoller
@@ -162,8 +163,10 @@ class _Move:
         self._gaps: list[float | None] = []  # milliseconds without a leader in each attempt; None if unknown
 
     def run(self) -> tuple[str, float | None]:
+        network = self._target.network
+        databases = known_databases(self._plan.view, network, self._policy)
         leader = self._try_until_moved()
-        if is_stuck(leader, self._plan.leader.members, self._target.network, self._policy):
+        if is_stuck(leader, databases, network, self._listener):
             return self._move_on_from(leader), None
         known = [gap for gap in self._gaps if gap is not None]
         if len(known) < len(self._gaps):

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from time import monotonic
 
-from ..driver import Connection, Listener, Network, ServerInfo
+from ..driver import Connection, Listener, Network
 from ..driver.node.restart_marker import RestartMark, set_mark
 from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
 from ..errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from ..system.interrupts import sleep
+from .known_databases import known_databases
+from .node import View
 from .policy import Policy
-
-_OWN_DATABASE = "dqshell_probe_"  # followed by 64 random bits
 
 _CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
 _WRITERS = 5.0  # seconds for running write transactions to end
@@ -34,6 +33,15 @@ def must_not_lead_again(address: str, network: Network) -> bool:
     """Whether this node, once it has lost the leadership, must be restarted before it leads again: dqlite 1.18.2."""
     release = release_of(address, network)
     return release is not None and release.may(KEEPS_TRANSACTIONS)
+
+
+def database_to_lock(view: View, network: Network, policy: Policy) -> str:
+    """The database for `between_writes`; "" for none. It is only one, or its writers would wait for those of others."""
+    assert view.leader is not None
+    # A new connection may be what ends a leader that must be restarted (see releases.DIES_OF_READERS).
+    if not policy.awaits_writes or view.leader.restart_reason:
+        return ""
+    return next(iter(known_databases(view, network, policy)), "")
 
 
 @contextmanager
@@ -68,7 +76,7 @@ def _take_write_lock(connection: Connection, seconds: float) -> bool:
     return False
 
 
-def is_stuck(leader: str, members: Sequence[ServerInfo], network: Network, policy: Policy) -> bool:
+def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: Listener) -> bool:
     """Whether a new leader serves nobody, although it has the whole --timeout. Then it is marked for a restart.
 
     A node whose client has died in the middle of a result still votes and wins elections (see
@@ -77,17 +85,21 @@ def is_stuck(leader: str, members: Sequence[ServerInfo], network: Network, polic
         up to 1.18.1  nothing; and on some, to open a database is a risk (see releases.MIXES_DATABASES)
         1.18.2        that one database stays locked, or the node closes each connection that opens it
         from 1.18.3   it answers no query, in any database
+
+    `databases`: those that are known to exist. To open another one would create it.
     """
     release = release_of(leader, network)
     if release is None or not release.may(HANGS_ON_CUT_RESULTS):
         return False
-    databases = _known_databases(members, policy)
+    if not databases:
+        listener.notice(f"not checked: whether {leader} serves clients; for that, set DQSHELL_DATABASE")
+        return False
     for _ in range(_CONNECTIONS):
         try:
             if release.may(KEEPS_TRANSACTIONS):
                 has_failed = any(_stays_locked(leader, database, network) for database in databases)
             else:
-                has_failed = _leaves_a_query_unanswered(leader, databases, network)
+                has_failed = _leaves_a_query_unanswered(leader, databases[0], network)
         except ConnectionDropped:
             return False  # that is the fault of the network between us and the node
         except (NodeUnreachable, ConnectionLost):
@@ -96,15 +108,6 @@ def is_stuck(leader: str, members: Sequence[ServerInfo], network: Network, polic
             return False  # a refusal is an answer, too
         return has_failed and _mark_if_it_leads(leader, network)
     return _mark_if_it_leads(leader, network)
-
-
-def _known_databases(members: Sequence[ServerInfo], policy: Policy) -> list[str]:
-    """Those that are known to exist. To open another one would create it."""
-    if policy.database:
-        return [policy.database]
-    if policy.databases is None:
-        return []
-    return [name for name in policy.databases.names(members) if policy.databases.has(name, members)]
 
 
 def _stays_locked(leader: str, database: str, network: Network) -> bool:
@@ -117,17 +120,14 @@ def _stays_locked(leader: str, database: str, network: Network) -> bool:
         return False
 
 
-def _leaves_a_query_unanswered(leader: str, databases: Sequence[str], network: Network) -> bool:
-    """Ask in one of the `databases`, or else in one that is made for it. Raises DatabaseError."""
+def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> bool:
+    """Raises DatabaseError."""
     with network.connect(leader) as connection:
-        connection.open(databases[0] if databases else _OWN_DATABASE + os.urandom(8).hex())
+        connection.open(database)
         try:
             connection.query("SELECT 1").fetchall()
         except NoAnswer as error:
             return not isinstance(error, ConnectionDropped)
-        if not databases:
-            with suppress(DatabaseError):  # then a database of one page stays
-                connection.exec("BEGIN IMMEDIATE; PRAGMA delete_database; COMMIT")
     return False
 
 

@@ -13,6 +13,7 @@ from io import FileIO
 from time import monotonic
 from typing import Any
 
+from ..cluster.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
 from ..cluster.target import Target
 from ..copies.dump import Lags, NotSafe, fetch
 from ..copies.followers import Followers
@@ -30,12 +31,10 @@ from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
 from .evidence import HOLE, Evidence, Mark, Verdict
-from .lag import wait_for_mark
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
 
 _PAUSE = 0.1  # seconds between two copies
 _COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
-_SCHEMA_VERSION = slice(40, 44)  # in the first page
 
 
 class _ScratchWriter(FileIO):
@@ -113,7 +112,7 @@ class Comparison:
     ) -> None:
         self._listener = listener or Listener()
         self._readonly = readonly
-        self._followers = Followers(target, self._listener, readonly)
+        self._followers = Followers(self._listener)
         self._target = target
         self._database = database
         self._connect = connect
@@ -177,7 +176,7 @@ class Comparison:
             time_left = end - monotonic()
             verdict = evidence.verdict(is_time_over=time_left <= 0)
             if verdict is Verdict.NEEDS_MARK:
-                mark, why_no_mark = self._write_mark(address, node, may_overwrite=(1 not in evidence.odd))
+                mark, why_no_mark = self._write_mark(address, node, _may_overwrite_first_page(evidence, node, leader))
                 evidence.add_mark(mark)
                 verdict = evidence.verdict(is_time_over=time_left <= 0)
             if verdict is not Verdict.LOOK_AGAIN:
@@ -201,20 +200,26 @@ class Comparison:
         evidence.add_look(node.hashes, leader.hashes)
 
     def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[Mark, str]:
-        """Write a mark, and wait for the node. Returns what became of it, and the reason if it was impossible.
+        """Write a mark, and give the node --timeout seconds to apply it. Raises _NotCopied.
 
-        `may_overwrite` says that the first page, which a mark may change, is not among the evidence. Raises _NotCopied.
+        Returns what became of the mark, and the reason if it was impossible.
         """
 
-        def schema_version() -> int:
+        def first_page() -> bytes:
             self._copy_node(address, node, None)
-            return int.from_bytes((node.read(1) or b"")[_SCHEMA_VERSION], "big")
+            return node.read(1) or b""
 
         if self._readonly:
             return Mark.IMPOSSIBLE, "this session is read-only, and makes no test write"
+        if not may_overwrite:
+            return Mark.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
+        self._listener.notice(f"to tell whether {address} differs or only lags, {about_test_write(self._database)}")
+        target = self._target.reached_through(self._target.addresses)
+        target.wait = target.network.timeout
         try:
-            reader = schema_version if may_overwrite else None
-            wait_for_mark(address, self._database, self._target, self._listener, reader)
+            wait_until_caught_up(address, self._database, target, self._listener, first_page)
+        except NoTestWrite as error:
+            return Mark.IMPOSSIBLE, error.message
         except TimedOut:
             return Mark.MISSED, ""
         except Error as error:
@@ -260,6 +265,13 @@ class _Behind(_NotCopied):
     """A node lags too far behind to be asked for a copy."""
 
     state = BEHIND
+
+
+def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _NodeCopy) -> bool:
+    """A mark replaces the node's first page. That must leave other evidence, and not tell the node a wrong size."""
+    if 1 not in evidence.odd:
+        return True
+    return evidence.lasting != [1] and len(node.hashes) == len(leader.hashes)
 
 
 def _longer_pause(pause: float, time_left: float) -> float:

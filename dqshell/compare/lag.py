@@ -7,14 +7,8 @@ was written after our first look has everything that we saw then.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import zip_longest
-
-from ..cluster.probe import Poller
-from ..cluster.target import Target
-from ..cluster.write_probe import needs_own_database, wait_until_caught_up
-from ..driver import Listener
-from ..errors import Refused, TimedOut
 
 Hashes = Sequence[int]  # of the pages of a copy
 
@@ -54,38 +48,3 @@ class LagSigns:
         self._last_of_node = node
         if has_new_page:
             self.looks_with_new_page += 1
-
-
-def wait_for_mark(
-    address: str, database: str, cluster: Target, listener: Listener, schema_version: Callable[[], int] | None
-) -> None:
-    """Write a mark that changes no row and no table, and give the node `--timeout` seconds to apply it.
-
-    Servers that can delete a database get an empty one for a moment. On others, the mark is a higher schema version,
-    which changes only the first page. `schema_version`: reads it from the node; None if that page differs, because then
-    the mark would overwrite the evidence.
-
-    Raises TimedOut if the node lags, and another Error if no mark can be written.
-    """
-    target = cluster.reached_through(cluster.addresses)
-    target.wait = cluster.network.timeout
-    purpose = f"to tell whether {address} differs or only lags,"
-    if needs_own_database(address, target):
-        listener.notice(f"{purpose} an empty database is created and deleted")
-        wait_until_caught_up(address, database, target, listener, readonly=False)
-        return
-    if schema_version is None:
-        raise Refused("a test write would overwrite the first page, which differs")
-    listener.notice(f"{purpose} the schema version of {database!r} is counted up; no row and no table changes")
-    with target.session(database, listener, create=False) as session:
-        session.limits.statement = cluster.wait + target.wait
-        session.run("BEGIN IMMEDIATE")
-        [(before,)] = session.run("PRAGMA schema_version").fetchall()
-        mark = int(str(before)) + 1
-        session.run(f"PRAGMA schema_version = {mark}")
-        session.run("COMMIT")
-    poller = Poller(target, listener)
-    while schema_version() < mark:
-        if not poller.keep_waiting(f"{address} catches up"):
-            raise TimedOut(f"{address} has not caught up")
-    listener.waiting("")

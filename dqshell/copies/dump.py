@@ -5,7 +5,7 @@ This is the only place that asks for a user's database on servers where DUMP may
     node      database                        how
     leader    large, and never vacuumed       DUMP
     leader    any other                       its pages by SQL, if the server can; otherwise as for a follower
-    follower  safe, as its leader tells       DUMP; if it may have been vacuumed, once the node has caught up
+    follower  safe, as its leader tells       DUMP; if it may have been vacuumed, after time to catch up
     follower  not known to be safe            refused; but a backup takes a leader's rows by SQL
 """
 
@@ -41,7 +41,6 @@ from ..errors import (
     OutcomeUnknown,
     ProgrammingError,
     ReadCutOff,
-    TimedOut,
 )
 from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
@@ -79,9 +78,8 @@ def dump(
     Creates the directory if necessary, and leaves no file unless both are complete. `leader_of`: the cluster that the
     node must lead when the copy begins, so that it contains everything committed before. `replace`: overwrite existing
     files; otherwise they raise Refused. `unsafe`: ask also if that may crash the node; otherwise that raises
-    EndangersServer. `followers` waits for a node that does not lead, where that is necessary; without it, such a node
-    is refused. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a file
-    cannot be written.
+    EndangersServer. `followers` waits for a node that does not lead, where that is necessary. Also raises ReadCutOff,
+    NotLeader, ProgrammingError if the database does not exist, and Error if a file cannot be written.
     """
     check_database(database)
     path = os.path.join(directory, database.replace("/", "%2F"))
@@ -190,12 +188,8 @@ class NotSafeNow(NotSafe):
     is_passing = True
 
 
-class NeedsMark(NotSafe):
-    """A follower may lag, and the write that would tell is not allowed."""
-
-
 class Lags(NotSafeNow):
-    """A follower has not caught up in time."""
+    """A follower has lost its leader, and may lack what makes DUMP safe."""
 
 
 class _Copy:
@@ -216,7 +210,7 @@ class _Copy:
         self._files = files
         self._progress = progress
         self._begun = begun
-        self._followers = followers
+        self._followers = followers or Followers()
         self._told = 0.0  # when the progress was last reported
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
@@ -304,26 +298,16 @@ class _Copy:
         raise self._refusal(reason, _OTHER_WAYS, NotSafeNow)
 
     def _check_with(self, leader: Connection) -> None:
-        """Ask the leader whether DUMP is safe, and wait until the follower has caught up if that matters."""
-        address = self._connection.address
-        followers = self._followers
+        """Ask the leader whether DUMP is safe, and give the follower time to catch up if that matters."""
         shape = Shape.of(leader)
         if shape.is_blank:
             raise no_database(self._connection, self._database)
         self._refuse_if_unsafe(shape)
         if shape.was_never_vacuumed:
             return
-        # An older leader could not delete the mark's database.
-        if followers is None or not identify(leader).may(CRASHES_ON_DUMP):
-            raise self._refusal("nothing shows that this node has caught up", _OTHER_WAYS, NeedsMark)
-        if followers.readonly:
-            reason = "a read-only session cannot make the test write that shows that this node has caught up"
-            raise self._refusal(reason, f"Run it in a session that may write. {_OTHER_WAYS}", NeedsMark)
-        try:
-            followers.wait_for(address, leader.address, self._database, shape.schema_version)
-        except TimedOut:
-            advice = f"Run it again later, or allow more time with --wait. {_OTHER_WAYS}"
-            raise self._refusal("this node has not caught up with the leader", advice, Lags) from None
+        if not self._followers.keeps_up(self._connection, self._database, shape):
+            advice = f"Run it again when the node follows the leader. {_OTHER_WAYS}"
+            raise self._refusal("this node has not caught up with the leader", advice, Lags)
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:

@@ -1,37 +1,49 @@
-"""Make sure that a follower has caught up before it is asked for a copy.
+"""Give a follower the time to get past a VACUUM, before it is asked for a copy.
 
 The leader tells whether DUMP is safe now (see driver/quirks/shrinking.py). A follower that lags may still be at a
-moment when it was not. Only a write shows how far a follower is: a mark, in a database of its own that is deleted
-again.
+moment when it was not, and only a copy could show how far it is. It would have to lack everything by which the database
+has grown beyond 1,000 pages. That is likely only if the database is not much larger, as after shrinking.GROW.
+
+A voter that gets no whole message from its leader stops naming it after the election timeout. So one that still names
+it after that time has received what was on its way. This is no proof: it may work through a long backlog.
 """
 
 from __future__ import annotations
 
-from ..cluster.target import Target
-from ..cluster.write_probe import wait_until_caught_up
-from ..driver import Listener
+from time import monotonic
 
-_HEARTBEATS = 1.0  # seconds; a follower that does not lag learns of a commit with the next heartbeat
+from ..driver import Connection, Listener
+from ..driver.quirks.shrinking import CHECKPOINT, Shape
+from ..system.interrupts import sleep
+
+ELECTION_TIMEOUT = 7.0  # seconds; dqlite's default is between 3 and 6, and is checked twice a second
+
+_FAR_BEYOND = 3 * CHECKPOINT  # pages
+_POLL = 0.1  # seconds
 
 
 class Followers:
-    """Waits for the followers of a cluster to catch up, and remembers for one command which ones have."""
+    """Waits for followers, and remembers for one command since when each database is known to be safe on the leader."""
 
-    def __init__(self, cluster: Target, listener: Listener, readonly: bool) -> None:
-        self.readonly = readonly  # no mark may be written
-        self._cluster = cluster
-        self._listener = listener
-        self._reached: set[tuple[str, str, int]] = set()  # follower, database and version of its schema
+    def __init__(self, listener: Listener | None = None) -> None:
+        self._listener = listener or Listener()
+        self._safe_since: dict[tuple[str, int], float] = {}  # by database and schema version, which a VACUUM raises
 
-    def wait_for(self, follower: str, leader: str, database: str, schema_version: int) -> None:
-        """Wait until the follower has this version of the schema, which each VACUUM counts up, or a later one.
-
-        Raises as `wait_until_caught_up` does.
-        """
-        if (follower, database, schema_version) in self._reached:
-            return
-        target = self._cluster.reached_through([leader])
-        target.wait = max(target.wait, _HEARTBEATS)
-        self._listener.notice(f"to see that {follower} has caught up, an empty database is created and deleted")
-        wait_until_caught_up(follower, database, target, self._listener, self.readonly)
-        self._reached.add((follower, database, schema_version))
+    def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
+        """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
+        if not self._safe_since:
+            self._listener.notice(
+                f"not checked: whether a follower lags behind a VACUUM of {database!r}; a copy could crash such a node"
+            )
+        end = self._safe_since.setdefault((database, shape.schema_version), monotonic()) + ELECTION_TIMEOUT
+        if shape.pages >= _FAR_BEYOND:
+            return True
+        try:
+            while follower.leader().address:
+                if monotonic() >= end:
+                    return True
+                self._listener.waiting(f"giving {follower.address} {end - monotonic():.0f} s to catch up")
+                sleep(_POLL)
+            return False
+        finally:
+            self._listener.waiting("")

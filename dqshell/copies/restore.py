@@ -15,8 +15,9 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ..driver import Session
-from ..driver.quirks.releases import COMPARES_BEGINNINGS, MIXES_DATABASES
+from ..driver.quirks.releases import COMPARES_BEGINNINGS
 from ..driver.routing.databases import exists, find
+from ..driver.routing.member_releases import risk_of_another_database
 from ..driver.sessions.exactly_once.token import TABLE
 from ..driver.sessions.schema_changes import change_schema
 from ..errors import (
@@ -143,7 +144,7 @@ class Restore:
         """
         plain = self._plain
         database: str | None = self.database
-        if plain.is_missing() and plain.kind.may(MIXES_DATABASES):
+        if plain.is_missing() and risk_of_another_database(plain.kind, plain.members, plain.network):
             known = (
                 name for name in plain.known_databases if exists(name, plain.node or "", plain.members, plain.network)
             )
@@ -208,7 +209,7 @@ class Restore:
             self._fill()
             for rows, sql in self.source.indexes:
                 if rows <= _QUICK_TO_INDEX:
-                    self._session.commit(partial(self._make_index, sql), again=True)
+                    self._session.commit(partial(self._make, [sql]), again=True)
             self._session.commit(self._finish_batches, again=True)
         except (Error, Cancelled) as error:
             if not begun and (isinstance(error, Cancelled) or error.outcome is Outcome.NOT_APPLIED):
@@ -295,11 +296,6 @@ class Restore:
             # sqlite_sequence has outlived the tables that used it, and only such a table creates it.
             self._session.run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
             self._session.run("DROP TABLE dqshell_sequence")
-
-    def _make_index(self, sql: str) -> None:
-        self._make([sql])
-        # A new index only adds pages, which lets the driver protect this large commit (see large_commits.py).
-        self._session.transaction.only_adds_to = ""
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:

@@ -79,6 +79,7 @@ class Listed:
     certificate: str = ""  # its own, as PEM; "" if unknown
     roles: frozenset[int] = frozenset()  # the numbers of the roles that the product gave it
     row: int = 0  # its id in the product's table
+    silence: float | None = None  # seconds since it last answered a heartbeat, by the leader's clock
     state: MemberState = MemberState()  # whether it is evacuated or offline, and its failure domain
 
 

@@ -4,6 +4,9 @@ They list their members twice more than dqlite does: in the table `nodes` of the
 in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the leader adds the members of `nodes` that
 dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters says, and sends
 dqlite's list to all local.db.
+
+A member reads its own role from local.db when it starts, and later learns only of changes that the product makes. It
+acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats.
 """
 
 from __future__ import annotations
@@ -55,6 +58,8 @@ class _Family(Product):
     member_tables = ("nodes", "nodes_roles", "nodes_failure_domains", "config", "certificates", "identities")
     local_list = _LOCAL
     manages = True
+    keeps_role = True
+    has_heartbeats = True
     has_roles = True
     has_member_states = True
     takes_in_again = True
@@ -116,6 +121,7 @@ class _Family(Product):
         domain = None
         if domain_id is not None:
             domain = FailureDomain(int(domain_id), str(domain_name))
+        last_heartbeat, leader_now, _ = heartbeat
         return Listed(
             str(name),
             str(address),
@@ -124,6 +130,7 @@ class _Family(Product):
             certificate=str(certificate or ""),
             roles=frozenset(int(role) for role in (roles or "").split(",") if role),
             row=int(id),
+            silence=None if last_heartbeat is None else leader_now - last_heartbeat,
             state=MemberState(state == _EVACUATED, _heartbeat(*heartbeat), domain),
         )
 

@@ -45,6 +45,7 @@ class Microcluster(Product):
     member_tables = (_MEMBERS, _OLD_MEMBERS)
     local_list = _TRUSTSTORE
     manages = True
+    has_heartbeats = True
     keeps_lost = True
 
     @property
@@ -77,10 +78,11 @@ class Microcluster(Product):
             return ""
         # NULL stands for each column that this release lacks.
         versions = ", ".join(column if column in tables[table] else "NULL" for column in _VERSIONS)
-        return f"SELECT id, name, address, role, certificate, {versions} FROM {table} ORDER BY id"
+        silence = "(julianday('now') - julianday(heartbeat)) * 86400" if "heartbeat" in tables[table] else "NULL"
+        return f"SELECT id, name, address, role, certificate, {versions}, {silence} FROM {table} ORDER BY id"
 
     def member(self, row: Sequence[Any]) -> Listed:
-        id, name, address, role, certificate, internal, external, extensions = row
+        id, name, address, role, certificate, internal, external, extensions, silence = row
         if extensions is not None:  # a list of names in JSON, which grows with each upgrade
             extensions = len(json.loads(extensions or "[]") or ())
         numbers = internal, external, extensions
@@ -92,6 +94,7 @@ class Microcluster(Product):
             version=version,
             certificate=str(certificate),
             row=int(id),
+            silence=silence,
         )
 
     def service(self, directory: str) -> Service:

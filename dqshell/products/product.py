@@ -49,6 +49,8 @@ class Product:
     local_list: ClassVar[str] = ""  # what `local_members` reads
     manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
     takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
+    keeps_role: ClassVar[bool] = False  # each member keeps a copy of its role in dqlite, which only the product updates
+    has_heartbeats: ClassVar[bool] = False  # `member` fills in `Listed.silence`
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
     keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists

@@ -17,7 +17,7 @@ from dqshell.copies.dump import dump
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
 from tests.cli.program import Running, within
-from tests.conftest import UNHURRIED_MS, server_version
+from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, rows_by_number
 from tests.driver.workload import DATABASE, Report, SessionWriter
 from tests.facts import Facts
@@ -206,7 +206,7 @@ def test_a_node_that_kept_its_vote_has_caught_up_when_undrain_says_so(fresh_clus
         stop.set()
         writer.join()
     assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), done
-    assert done.stderr == Facts("notice", node, "dqshell_undrain_...", "created")
+    assert done.stderr == Facts("notice", node, "test write")
     assert held >= before >= 1500
     with Session(cluster.addresses, DATABASE) as session:
         assert session.run("SELECT name FROM sqlite_master").fetchall() == [("t",)], "nothing is left behind"
@@ -230,8 +230,7 @@ def test_a_database_to_look_into_has_to_exist_and_is_agreed_to(cluster: Sandbox,
     assert (wrong.code, wrong.first) == (1, Facts("error", f"no database {database!r}"))
     assert run(cluster, database, "CREATE TABLE t (n)").code == 0
     shown = run(cluster, "plan", "undrain", node, database)
-    where = "a database of its own" if server_version() >= (1, 18, 3) else repr(database)
-    assert f"dqshell_undrain_... is created in {where}" in shown.stdout
+    assert shown.stdout == Facts("test write", repr(database))
     asked = run(cluster, "undrain", node, database)
     assert (asked.code, "--yes" in asked.stderr) == (7, True), asked
     assert len(list(state.rglob("*.json"))) == 1, "it is drained still"
@@ -245,7 +244,7 @@ def test_without_a_record_undrain_says_what_it_can(fresh_cluster: ClusterFactory
     spare = cluster.addresses[3]
     done = run(cluster, "undrain", "--yes", spare)
     assert (done.code, done.first) == (1, Facts("error", "no record", spare, "is a spare"))
-    assert f"assign {spare} voter" in done.stderr
+    assert f"assign {spare} standby" in done.stderr
 
 
 def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFactory, state: Path) -> None:

@@ -12,10 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.target import Target
-from dqshell.cluster.write_probe import wait_until_caught_up
-from dqshell.copies import dump, restore
-from dqshell.driver import VOTER, Connection, Listener, Session
+from dqshell.copies import dump, followers, restore
+from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.quirks.shrinking import GROW
 from dqshell.errors import Cancelled
@@ -23,11 +21,13 @@ from dqshell.sandbox.local import Sandbox
 from dqshell.wire import messages
 from tests.cli.program import Finished, Running, command, surroundings, within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
-from tests.driver.nodes import leader_of, lone_node, wait_until
+from tests.driver.nodes import leader_of, lone_node, named_leader, wait_until
 from tests.driver.proxy import Proxy
 from tests.facts import Facts
 
 crashing = pytest.mark.servers(since="1.18.3")
+
+ELECTION_TIMEOUT = followers.ELECTION_TIMEOUT
 
 FILL = """CREATE TABLE t (b);
 WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)
@@ -59,6 +59,11 @@ def nodes(launcher: list[str]) -> Iterator[Sandbox]:
     with running_sandbox(3, STEADY_LATENCY_MS, launcher) as sandbox:
         yield sandbox
         assert [node.state for node in sandbox.status(5)] == ["running"] * 3
+
+
+@pytest.fixture(autouse=True)
+def _short_elections(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT", 1.0)
 
 
 @pytest.fixture
@@ -198,42 +203,53 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
 
 
 @crashing
-def test_a_follower_that_has_not_received_the_cure_is_not_copied(
+def test_a_follower_that_has_not_received_the_cure_is_given_time(
     fresh_cluster, launcher, free_port, database, tmp_path, monkeypatch
 ) -> None:
-    """Its line from the leader goes silent after the VACUUM. So a DUMP would overrun its heap."""
-    cluster, address, copies = fresh_cluster(2, UNHURRIED_MS), f"127.0.0.1:{free_port}", tmp_path / "copies"
+    """Its line from the leader goes silent after the VACUUM. So a DUMP would overrun its heap, until it asks for
+    votes, which makes the leader connect anew."""
+    cluster, address = fresh_cluster(2, UNHURRIED_MS), f"127.0.0.1:{free_port}"
     advice = shrink(cluster, database).stderr
-    # With this latency, it names its leader for a minute after it has last heard of it.
-    with lone_node(3, address, tmp_path / "node", launcher, latency_ms=4000), closing(Proxy(address)) as line:
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT", ELECTION_TIMEOUT)
+    # This latency gives dqlite's default election timeout.
+    with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
         with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
             leader.add(3, line.address)
             leader.assign(3, VOTER)
-        wait_until_caught_up(line.address, database, Target(cluster.addresses, cluster.network), Listener(), False)
+        wait_until(lambda: named_leader(line.address) != "", "the node finds no leader")
         for wire in line.wires:
             wire.cut("silence")
         follow(cluster, advice)
-        asked: set[tuple[str, str]] = set()
-        ask = Connection.dump
-        monkeypatch.setattr(Connection, "dump", lambda self, name: asked.add((self.address, name)) or ask(self, name))
-        done = run(cluster, "--wait", "1", "compare", database)
-        assert (done.code, done.stdout) == (1, Facts(line.address, "lags behind")), done
-        done = run(cluster, "--wait", "1", "dump", line.address, database, "-o", str(copies))
-        assert (done.code, done.stderr) == (7, Facts(line.address, "has not caught up", "--wait")), done
-        done = run(cluster, "--wait", "1", "backup", "--node", line.address, database, f"{copies}/copy.db")
-        assert (done.code, (line.address, database) in asked, list(copies.iterdir())) == (7, False, []), done
+        done = run(cluster, "dump", line.address, database, "-o", str(tmp_path))
+        if done.code == 7:  # it was seen without a leader
+            assert done.stderr == Facts(line.address, "was not asked for a copy"), done
+        else:
+            assert (done.code, (tmp_path / database).stat().st_size > 4_000_000) == (0, True), done
+        wait_until(lambda: named_leader(address) != "", "the node has died")
 
 
 @crashing
-def test_a_read_only_session_writes_no_mark_and_backs_up_the_leader(nodes, database, dumps, tmp_path) -> None:
+def test_a_follower_that_loses_its_leader_meanwhile_is_not_copied(
+    fresh_cluster, database, dumps, tmp_path, monkeypatch
+) -> None:
+    cluster = fresh_cluster(2, UNHURRIED_MS)
+    follow(cluster, shrink(cluster, database).stderr)
+    leader = leader_of(cluster)
+    keeps_up = followers.Followers.keeps_up
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT", 60.0)
+    monkeypatch.setattr(followers.Followers, "keeps_up", lambda *given: cluster.kill(leader) or keeps_up(*given))
+    done = run(cluster, "dump", cluster.addresses[2 - leader], database, "-o", str(tmp_path))
+    assert (done.code, done.stderr, dumps) == (7, Facts("has not caught up"), []), done
+
+
+@crashing
+def test_copies_of_followers_need_no_write(nodes, database, tmp_path) -> None:
     follow(nodes, shrink(nodes, database).stderr)
     node = follower(nodes)
-    for words in (["compare", database], ["dump", node, database, "-o", str(tmp_path)]):
+    for words in (["compare", database], ["backup", "--node", node, database, f"{tmp_path}/copy.db"]):
         done = run(nodes, "--readonly", *words)
-        assert (done.code, done.stderr) == (7, Facts("read-only")), done
-    done = run(nodes, "--readonly", "backup", "--node", node, database, f"{tmp_path}/copy.db")
-    assert (done.code, done.stdout, done.stderr) == (0, Facts("(leader)"), Facts("from the leader instead")), done
-    assert (dumps, rows(tmp_path / "copy.db")) == ([], [(300,)])
+        assert (done.code, done.stdout, done.stderr) == (0, Facts(node), Facts("not checked", "VACUUM")), done
+    assert rows(tmp_path / "copy.db") == [(300,)]
 
 
 @crashing
@@ -247,20 +263,10 @@ def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, dat
 
 
 @crashing
-def test_undrain_copies_only_a_database_of_its_own_and_deletes_it(nodes, database, monkeypatch) -> None:
+def test_undrain_asks_for_no_copy_of_a_database_that_may_have_shrunk(nodes, database, dumps) -> None:
     shrink(nodes, database)
-    names: set[str] = set()
-    ask = Connection.dump
-    monkeypatch.setattr(Connection, "dump", lambda self, name: names.add(name) or ask(self, name))
-    wait_until_caught_up(follower(nodes), database, Target(nodes.addresses, nodes.network), Listener(), readonly=False)
-    [name] = names
-    assert name != database
-
-    def is_gone() -> bool:
-        with nodes.network.connect(follower(nodes)) as connection:
-            return isinstance(connection.ask(messages.Dump(name)), messages.Failure)
-
-    wait_until(is_gone, "the database stays")
+    done = run(nodes, "undrain", "--yes", follower(nodes), database)
+    assert (done.code, done.stdout, done.stderr, dumps) == (0, Facts("follows the leader"), Facts("not checked"), [])
 
 
 @crashing

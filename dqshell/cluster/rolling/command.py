@@ -14,23 +14,27 @@ from ...errors import ConfigurationError, Error
 _STDERR = 2
 
 
+def variables_for(address: str, name: str, variables: Mapping[str, str]) -> dict[str, str]:
+    """The environment of a command for this node. These facts come from the cluster, so they never go into its text."""
+    host = host_of(address)
+    return {**variables, "NODE": address, "NODE_HOST": host, "NODE_NAME": name or host}
+
+
 def start_command(
     command: str, address: str, name: str, variables: Mapping[str, str], has_terminal: bool
 ) -> subprocess.Popen[bytes]:
     """Start the command with a shell. Raises Error.
 
-    Facts about the node go by the environment, never into the command's text: they come from the cluster. The output
-    goes to stderr, because stdout is for results. Only on a terminal may it read, for example a password; ssh would
-    swallow the rest of a script.
+    The output goes to stderr, because stdout is for results. Only on a terminal may it read, for example a password;
+    ssh would swallow the rest of a script.
     """
-    host = host_of(address)
     try:
         return subprocess.Popen(
             command,
             shell=True,
             stdin=None if has_terminal else subprocess.DEVNULL,
             stdout=_STDERR,
-            env={**variables, "NODE": address, "NODE_HOST": host, "NODE_NAME": name or host},
+            env=variables_for(address, name, variables),
         )
     except (OSError, ValueError) as error:
         raise Error(f"cannot run the command for {address}: {error}") from None

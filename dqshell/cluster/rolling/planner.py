@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from time import monotonic
 
-from ...errors import Refused
+from ...errors import Refused, TimedOut
 from ...system.interrupts import sleep
 from .. import drains
 from ..administrator import Administrator
+from ..application import wait_until_online
 from ..drain import perhaps_shutting_down
 from ..handover import CHECK_THE_NETWORK
 from ..plan import Members, Plan
@@ -55,6 +56,7 @@ class Planner:
         self._admin = admin
         self._state = state
         self._checks = checks
+        self._skips_absent = skips_absent
         others = self._others(members)
         if not skips_absent:
             _demand_all_up(others, "--force leaves such nodes out, as long as the quorum holds.")
@@ -86,6 +88,7 @@ class Planner:
     def next_drain(self) -> tuple[Member, Plan]:
         """The node whose turn it is, and the plan to drain it as the cluster is now."""
         state = self._state
+        self._wait_for_application()
         members = look_at_all(self._admin, self.absent)
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         pending = set(state.order)
@@ -100,6 +103,17 @@ class Planner:
         if not node.online:
             raise Refused(f"not done: {node.absence}", advice="Wait until it is back, or start it.")
         return node, plan_drain(members, state.order, state.restarted, self._earlier_checks())
+
+    def _wait_for_application(self) -> None:
+        """A node goes down only while the application counts all others as online."""
+        if self._skips_absent:
+            return
+        admin = self._admin
+        others = [one.address for one in admin.view.members() if one.address != self._state.order[0]]
+        try:
+            wait_until_online(others, admin.target, admin.listener)
+        except TimedOut as error:
+            raise error.amended(advice=f"{error.advice} --force does not wait for other members.") from None
 
     def learn_from(self, plan: Plan) -> None:
         """Keep what a drain has shown, for the next ones. It may have failed."""
@@ -151,7 +165,7 @@ class Planner:
         self._admin.listener.notice(
             f"{leader.address} leads now instead of {expected}, so the remaining restarts are planned again"
         )
-        if expected in self.lead_once:
+        if must_not_lead_again(expected, self._admin.target.network):  # it may have been upgraded since the start
             state.former_leaders.add(expected)
         self._forget_checks()
         state.order = []
@@ -165,7 +179,7 @@ class Planner:
 def _demand_all_up(members: Members, last_resort: str = "") -> None:
     for member in members:
         if member.drained_by_others:
-            problem = f"{member.address} was {member.marker}, and has not restarted since"
+            problem = member.maintenance
             advice = "Wait until that maintenance has ended."
         elif member.replaced:
             problem = f"{member.address} does not count: another node runs at its address"

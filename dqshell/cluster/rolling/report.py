@@ -71,7 +71,9 @@ def _state_in_turn(turn: Turn, node: Member) -> NodeState:
         return NodeState.DOWN
     if turn.phase is Phase.DRAINING:
         return NodeState.DRAINED if node.drained else NodeState.PENDING
-    return NodeState.NOT_UNDRAINED if node.marker is None else NodeState.NOT_RESTARTED
+    if turn.phase is Phase.RETURNING or node.marker is None:
+        return NodeState.NOT_UNDRAINED
+    return NodeState.NOT_RESTARTED
 
 
 def stopped_by(error: Error | Cancelled, state: RunState) -> Error | Cancelled:

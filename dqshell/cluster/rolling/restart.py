@@ -7,10 +7,12 @@ from subprocess import Popen
 from time import monotonic, time
 
 from ...driver import Listener, Network
-from ...errors import Error, Refused, TimedOut
+from ...driver.node.restart_marker import exact_weight, set_weight
+from ...errors import DatabaseError, Error, Refused, TimedOut
 from ...system.interrupts import sleep
 from ...system.log import Logger
-from ..drain_marker import DrainMarker
+from ..drain_marker import DrainMarker, read_marker
+from ..drains import DrainRecord
 from .command import may_have_worked, process_identity, running_pid, start_command
 from .state import Phase, RunState, Turn
 from .watch import RestartWatch, Sighting
@@ -22,13 +24,19 @@ _AFTER_FAILURE = 10.0  # seconds for which a node may still go down after its co
 
 
 class Restart:
-    """The restart in one `turn`. Close it afterwards. `sighting`: what the last look at the node has shown.
+    """The restart in one `turn`. Close it afterwards.
+
+    `record`: that of the node's drain. `sighting`: what the last look at the node has shown.
 
     The command is never ended by us, not even at the time limit: it may be halfway through an upgrade, or between
     stopping the node and starting it.
     """
 
-    def __init__(self, state: RunState, turn: Turn, network: Network, listener: Listener) -> None:
+    def __init__(
+        self, state: RunState, turn: Turn, record: DrainRecord | None, network: Network, listener: Listener
+    ) -> None:
+        self.record = record
+        self._network = network
         self._state = state
         self._turn = turn
         self._listener = listener
@@ -74,8 +82,7 @@ class Restart:
         begun = monotonic()
         while True:
             pid = self._running_command()
-            if self.sighting is not Sighting.RESTARTED:
-                self.sighting = self._watch.look()
+            self._look()
             if self.sighting is Sighting.RESTARTED and pid is None:
                 break
             self._give_up_if_failed()
@@ -87,8 +94,41 @@ class Restart:
                 self._listener.waiting(f"{self._turn.address} {what} ({elapsed:.0f} s of at most {seconds:g} s)")
             sleep(_POLL)
         self._listener.waiting("")
-        self._turn.phase = Phase.RETURNING
-        self._state.save()
+
+    def _look(self) -> None:
+        if self.sighting is not Sighting.RESTARTED:
+            self.sighting = self._watch.look()
+            if self.sighting is not Sighting.RESTARTED:
+                return
+            self._turn.phase = Phase.RETURNING
+            self._state.save()  # before the marker is back, or the next run would think that it has not restarted
+        self.keep_drained()
+
+    def keep_drained(self) -> bool:
+        """Put the marker back on a node that has restarted, so that nobody relies on it too early.
+
+        Returns whether it was there already, so that the node has stayed up since the last call. Raises Refused if
+        somebody else has drained the node.
+        """
+        turn = self._turn
+        try:
+            with self._network.connect(turn.address) as connection:
+                found = read_marker(connection)
+                if found is None:
+                    self._remember(exact_weight(connection))
+                    set_weight(connection, turn.marker)
+                    return False
+        except DatabaseError:
+            return False
+        if found.weight != turn.marker:
+            raise Refused(f"{turn.address} was {found}", advice="Wait until that maintenance has ended.")
+        return True
+
+    def _remember(self, weight: int) -> None:
+        """A weight that the node's program has set at its start is the one to restore."""
+        if weight and self.record is not None:
+            self.record.weight = weight
+            self.record.save()
 
     def _running_command(self) -> int | None:
         """The pid of the command while it runs, be it ours or that of an earlier run."""
@@ -107,9 +147,10 @@ class Restart:
             self._failed_at = monotonic()
         self._state.save()
         if code != 0:
-            self._listener.notice(
-                f"the command has exited with {code}; checking whether {turn.address} restarts anyway"
-            )
+            how = f"has exited with {code}, as it may at a reboot"
+            if turn.has_failed:
+                how = f"has failed with exit code {code}"
+            self._listener.warning(f"the command {how}; checking whether {turn.address} restarts anyway")
         return None
 
     def _give_up_if_failed(self) -> None:

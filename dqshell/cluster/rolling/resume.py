@@ -1,7 +1,7 @@
 """Decide what a rolling restart makes of the state that an earlier one has left.
 
-It goes on if the same nodes are wanted, and the state is less than a day old. Otherwise it starts over. Either way, the
-node whose turn was interrupted comes first:
+It goes on if the same nodes are wanted, the state is less than a day old, and the user has not given the run up by
+undraining its node. Otherwise it starts over. Either way, the node whose turn was interrupted comes first:
 
     the command                         the node                        now
     was not started                                                     it is drained, and the command runs
@@ -9,6 +9,7 @@ node whose turn was interrupted comes first:
     may have run                        still has its marker            the run waits: it may be shutting down
     has failed, is another one now,     still has its marker            the command runs again, with a warning
       or the run starts over
+    has failed, and is another one now  answers                         the same: others may have taken its marker
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ _RECENT = 600.0  # seconds for which the earlier run's quorum checks count
 def resume(members: Members, named: Sequence[str], command: str, start_over: bool, listener: Listener) -> RunState:
     """The state to begin with, not saved yet. Raises Refused."""
     state = states.new(members, named)
+    state.command = command
     try:
         earlier = states.load(members)
     except Refused:
@@ -44,16 +46,17 @@ def resume(members: Members, named: Sequence[str], command: str, start_over: boo
     if earlier is None:
         return state
     age = time() - earlier.updated
-    goes_on = not start_over and abs(age) < _STALE and earlier.named == state.named
+    obstacle = _why_not_go_on(earlier, state, members)
+    goes_on = not start_over and not obstacle
     addresses = {one.address for one in members}
     if goes_on:
         state.order = earlier.order
         state.restarted = [address for address in earlier.restarted if address in addresses]
-        _report_going_on(state.restarted, age, listener)
+        if state.restarted:
+            state.command = earlier.command
+        _report_going_on(state, command, age, listener)
     elif not start_over:
-        listener.notice(
-            f"starting over: the rolling restart that stopped {ago(age)} is too old, or was for other nodes"
-        )
+        listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
     # A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do.
@@ -67,11 +70,55 @@ def resume(members: Members, named: Sequence[str], command: str, start_over: boo
     return state
 
 
-def _report_going_on(restarted: Sequence[str], age: float, listener: Listener) -> None:
+def _why_not_go_on(earlier: RunState, state: RunState, members: Members) -> str:
+    if abs(time() - earlier.updated) >= _STALE:
+        return "is too old"
+    if earlier.named != state.named:
+        return "was for other nodes"
+    if earlier.is_given_up:
+        return "was given up"
+    # The `undrain` of earlier versions leaves only this note.
+    in_turn = [one for one in members if earlier.turn is not None and one.address == earlier.turn.address]
+    if any((drains.early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):
+        return "was given up"
+    return ""
+
+
+def _report_going_on(state: RunState, command: str, age: float, listener: Listener) -> None:
     text = f"resuming the rolling restart that stopped {ago(age)}"
-    if restarted:
-        text += f", which has restarted {listed(restarted)}; --start-over restarts all again"
-    listener.notice(text)
+    if not state.restarted:
+        listener.notice(text)
+        return
+    text += f", which has restarted {listed(state.restarted)}"
+    if state.command in (None, command):
+        listener.notice(f"{text}; --start-over restarts all again")
+    else:
+        listener.warning(f"{text} with another command; to run this one there, too, use --start-over")
+
+
+def stopped_at(node: Member, members: Members) -> RunState | None:
+    """The state of the rolling restart that has stopped at this node, and that undraining it gives up."""
+    try:
+        state = states.load(members)
+    except Refused:
+        return None
+    if state is None or state.is_given_up or states.is_running(members):
+        return None
+    if state.turn is not None:
+        return state if state.turn.address == node.address else None
+    # It has stopped between two nodes. To undrain one that was drained by hand only removes an obstacle.
+    return state if node.address in state.order[:1] and not node.drained else None
+
+
+def give_up(state: RunState, is_early: bool) -> None:
+    """Let the next run start over. `is_early`: the node has not restarted, so it may be shutting down, and comes first.
+
+    Raises ConfigurationError.
+    """
+    state.is_given_up = True
+    if state.turn is not None and not is_early and running_pid(state.turn.process) is None:
+        state.turn = None
+    state.save()
 
 
 def _resume_turn(
@@ -107,6 +154,8 @@ def _must_run_again(turn: Turn, node: Member, members: Members, command: str, go
         return False
     if drains.early_undrain(node, members) is not None and node.online:
         return True  # `undrain` has taken the marker away, not a restart
+    if node.online and node.marker is None and turn.has_failed and turn.command != command:
+        return True
     if node.marker is None or node.marker.weight != turn.marker:
         return False
     return turn.has_failed or turn.command != command or not goes_on

@@ -2,32 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from dataclasses import dataclass
 from time import monotonic
 
-from ...errors import Cancelled, Error, PartlyDone, Refused, TimedOut
+from ...errors import Cancelled, Error, PartlyDone, Refused
 from ...system.interrupts import sleep
 from ...system.log import Logger
-from ...wording import joined
+from ...wording import counted, joined
 from .. import drains
 from ..administrator import Administrator, still_present
+from ..catch_up import why_unsafe
 from ..drain import drain
 from ..drain_marker import DrainMarker
 from ..plan import AssignStep, Members, Plan
 from ..quorum import Member
 from ..quorum_check import QuorumCheckStep
-from ..survey import wait_until_followed
 from ..undrain import Undrain
-from ..write_probe import needs_own_database
+from .command import may_have_worked
+from .options import Options
 from .planner import Planner
 from .report import AFTER_SIGHTING, NodeReport, NodeState, first_reports, stopped_by
 from .restart import Restart
 from .resume import resume
+from .returning import wait_for_application, wait_until_reliable
 from .schedule import transfer_to_best
 from .state import Phase, Turn
-from .watch import stays_up
 
 _log = Logger(__name__)
 
@@ -35,49 +35,17 @@ _REPLANS = 3  # for each node
 _REBALANCE = 2.0  # seconds for a product to finish its own changes of the roles
 
 
-@dataclass(frozen=True)
-class Options:
-    """What the user wants.
-
-    command       restarts a node; "" if a person does it
-    variables     the environment of the command
-    has_terminal  the command may ask the user
-    checks        make quorum checks
-    wait          seconds for a node to restart, and as many to catch up
-    stable        seconds for which it must then stay up
-    skips_absent  leave out nodes that are down or drained at the start, instead of refusing
-    start_over    ignore which nodes an earlier run has restarted
-    """
-
-    command: str
-    variables: Mapping[str, str]
-    has_terminal: bool
-    checks: bool
-    wait: float
-    stable: float
-    skips_absent: bool
-    start_over: bool
-
-
 class RollingRestart:
     """One run. Creating it changes nothing, and raises Refused if the run cannot be safe.
 
-    `named`: the addresses of the nodes to restart; empty for all. `ask`: tells a person to do something.
+    `named`: the addresses of the nodes to restart; empty for all.
 
     schedule  what is expected to happen, after the turn that an earlier run has left unfinished
     reports   the state of each node, by address; true at any time, also after an error
     """
 
-    def __init__(
-        self,
-        admin: Administrator,
-        members: Members,
-        named: Sequence[str],
-        options: Options,
-        ask: Callable[[str], None],
-    ) -> None:
+    def __init__(self, admin: Administrator, members: Members, named: Sequence[str], options: Options) -> None:
         self._admin = admin
-        self._ask = ask
         self._has_moved_leadership = False
         self._replans = 0
         self._roles_before: dict[int, int] = {}
@@ -120,9 +88,9 @@ class RollingRestart:
         self.planner.check_before_restart(node.address)
         with self._restart(turn, report) as restart:
             self._ask_for(restart, report)
-            restart.wait(self.options.wait)
-        self._undrain(turn, report)
+            self._bring_back(restart, turn, report)
         report.seconds = round(monotonic() - begun, 1)
+        self._count(turn, report)
 
     def _finish_turn(self, turn: Turn) -> None:
         """Go on with a node whose restart an earlier run has asked for."""
@@ -130,8 +98,8 @@ class RollingRestart:
         if turn.phase is Phase.RESTARTING:
             self._announce(report, "its restart was asked for earlier, and is not repeated; waiting for it")
         with self._restart(turn, report) as restart:
-            restart.wait(self.options.wait)
-        self._undrain(turn, report)
+            self._bring_back(restart, turn, report)
+        self._count(turn, report)
 
     def _drain(self, node: Member, plan: Plan, report: NodeReport) -> Turn:
         state = self._state
@@ -153,7 +121,9 @@ class RollingRestart:
     @contextmanager
     def _restart(self, turn: Turn, report: NodeReport) -> Iterator[Restart]:
         """However it ends, the report tells what was last seen of the node."""
-        with closing(Restart(self._state, turn, self._admin.target.network, self._admin.listener)) as restart:
+        admin = self._admin
+        record = drains.find(report.node, admin.view.members())
+        with closing(Restart(self._state, turn, record, admin.target.network, admin.listener)) as restart:
             try:
                 yield restart
             finally:
@@ -168,31 +138,51 @@ class RollingRestart:
             self._announce(report, "running the command")
             restart.run_command(report.name, options.variables, options.has_terminal)
         else:
-            self._ask(f"Restart {report.called} now. dqshell continues when the node is back.")
+            options.instruct(f"Restart {report.called} now. dqshell continues when the node is back.")
 
-    def _undrain(self, turn: Turn, report: NodeReport) -> None:
-        state = self._state
+    def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
+        restart.wait(self.options.wait)
         self._announce(report, "has restarted; waiting until it is stable, and has caught up")
-        state.heard.pop(turn.address, None)  # it may lag now, or have another firewall
-        state.former_leaders.discard(turn.address)
+        self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
+        self._state.former_leaders.discard(report.node.address)
+        # A leader that holds a lent vote sends no heartbeats (see plan.may_lend_vote), so then the roles come first.
+        has_lent_vote = report.node.keeps_role and restart.record is not None and bool(restart.record.changed)
         with self._patiently():
-            self._wait_until_stable(turn.address)
-            back = self._put_back(report.node)
+            wait_until_reliable(self._admin, restart, report, self.options, with_application=not has_lent_vote)
+            back = self._put_back(report.node, turn)
+            if has_lent_vote:
+                wait_for_application(self._admin, report, self.options)
         self._replans = 0
         self._roles_before = {}
         if back.plan.next_leaders:
-            state.leader = back.plan.next_leaders[-1]
-        if turn.counts:
-            state.restarted.append(turn.address)
-            state.order = [address for address in state.order if address != turn.address]
-        state.turn = None
-        report.state = NodeState.PENDING if turn.address in state.order else NodeState.DONE
-        state.save()
+            self._state.leader = back.plan.next_leaders[-1]
         self._announce(report, "is back in service")
 
-    def _put_back(self, node: Member) -> Undrain:
+    def _count(self, turn: Turn, report: NodeReport) -> None:
+        """End the turn. If the user stops the run because the command has failed, the node is not done."""
+        state = self._state
+        state.turn = None
+        report.state = NodeState.PENDING
+        left = [address for address in state.order if address != turn.address]
+        if turn.counts and left and not may_have_worked(turn.command_exit or 0):
+            self._ask_after_failure(turn, report, len(left))
+        if turn.counts:
+            state.restarted.append(turn.address)
+            state.order = left
+        if turn.address not in state.order:
+            report.state = NodeState.DONE
+        state.save()
+
+    def _ask_after_failure(self, turn: Turn, report: NodeReport, left: int) -> None:
+        failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
+        try:
+            self.options.confirm(f"{failure}. It would now run for {counted(left, 'more node')}")
+        except Refused:
+            raise Error(failure, advice="Fix the command; the next run starts it again for this node.") from None
+
+    def _put_back(self, node: Member, turn: Turn) -> Undrain:
         while True:
-            back = self._plan_undrain(node, self._roles_before)
+            back = self._plan_undrain(node, turn)
             try:
                 back.carry_out(self._admin, self._database_for_test_write(back))
                 return back
@@ -201,7 +191,7 @@ class RollingRestart:
                     raise
 
     def _may_replan(self, plan: Plan, error: Error) -> bool:
-        """Whether to plan again after a step was refused. LXD and go-dqlite change roles, too, and may get in between.
+        """Whether to plan again after a step was refused. A program that we do not know may change roles, too.
 
         A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes.
         """
@@ -231,35 +221,26 @@ class RollingRestart:
         finally:
             target.wait = usual
 
-    def _wait_until_stable(self, address: str) -> None:
-        target, listener, options = self._admin.target, self._admin.listener, self.options
-        end = monotonic() + options.wait
-        while True:
-            wait_until_followed(address, target, listener)
-            if stays_up(address, options.stable, target.network, listener):
-                return
-            if monotonic() > end:
-                message = f"after {options.wait:g} s {address} has not stayed up for {options.stable:g} s"
-                raise TimedOut(message, advice="Look at its log.")
-            listener.notice(f"{address} has gone down again; waiting for it")
-
-    def _plan_undrain(self, node: Member, roles_before: Mapping[int, int]) -> Undrain:
+    def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
         _, members = self._admin.members()
         node = still_present(members, node.id, node.address)
-        if node.marker is not None:  # ours went with the restart
+        if node.marker not in (None, DrainMarker(turn.marker)):
             raise Refused(f"{node.address} was {node.marker}", advice="Wait until that maintenance has ended.")
-        back = Undrain(members, node, drains.find(node, members), roles_before)
+        back = Undrain(members, node, drains.find(node, members), self._roles_before, has_restarted=True)
         if back.plan.dangers:
             message = f"{node.address} cannot be undrained: {joined(*back.plan.dangers)}"
             raise Refused(message, advice="Check the nodes.")
         return back
 
     def _database_for_test_write(self, back: Undrain) -> str | None:
-        """None for no test write. "" will do on servers where the test table gets a database of its own."""
-        database = self._admin.policy.database
-        if back.may_lag and (database or needs_own_database(back.node.address, self._admin.target)):
-            return database
-        return None
+        """None for no test write."""
+        admin, address = self._admin, back.node.address
+        if not back.may_lag or not admin.policy.database:
+            return None
+        if reason := why_unsafe(address, admin.policy.database, admin.target, admin.listener):
+            admin.listener.notice(f"not checked: whether {address} has caught up; {reason}")
+            return None
+        return admin.policy.database
 
     def _end_on_best_leader(self) -> None:
         """All nodes are done, so a failure here is none of the rolling restart."""

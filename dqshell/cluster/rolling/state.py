@@ -32,7 +32,7 @@ class Phase(Enum):
 
     DRAINING = "draining"  # the command has not been started
     RESTARTING = "restarting"  # the command may have been started, or a person was asked
-    RETURNING = "returning"  # the node was seen to have restarted
+    RETURNING = "returning"  # the node was seen to have restarted, and may have the marker again
 
 
 @dataclass
@@ -65,24 +65,28 @@ class RunState:
 
     members         those of the cluster, by id
     named           the nodes that the user has named; empty for all
+    command         the command with which the first node was restarted; None if that is unknown
     order           the nodes that are left, in their order
     restarted       the nodes that are done, in their order
     turn            the node in between
     leader          the node that was last seen to lead
     heard           what the quorum checks have shown (see Findings)
     former_leaders  see Policy
+    is_given_up     the user has undrained the node at which it stopped
     updated         when it was saved, in seconds since 1970
     """
 
     path: Path
     members: dict[int, str]
     named: list[str]
+    command: str | None = None
     order: list[str] = field(default_factory=list)
     restarted: list[str] = field(default_factory=list)
     turn: Turn | None = None
     leader: str = ""
     heard: dict[str, set[str]] = field(default_factory=dict)
     former_leaders: set[str] = field(default_factory=set)
+    is_given_up: bool = False
     updated: float = 0.0
 
     def save(self) -> None:
@@ -92,12 +96,14 @@ class RunState:
             "version": _VERSION,
             "members": {str(id): address for id, address in self.members.items()},
             "named": self.named,
+            "command": self.command,
             "order": self.order,
             "restarted": self.restarted,
             "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase.value},
             "leader": self.leader,
             "heard": {leader: sorted(voters) for leader, voters in self.heard.items()},
             "former_leaders": sorted(self.former_leaders),
+            "is_given_up": self.is_given_up,
             "updated": self.updated,
         }
         try:
@@ -207,6 +213,8 @@ def _read(path: Path) -> RunState | None:
             path,
             members={int(id): str(address) for id, address in facts["members"].items()},
             named=list(map(str, facts["named"])),
+            command=facts.get("command"),  # earlier versions lack this key, and the next
+            is_given_up=bool(facts.get("is_given_up")),
             order=list(map(str, facts["order"])),
             restarted=list(map(str, facts["restarted"])),
             turn=_read_turn(facts["turn"]),

@@ -11,18 +11,19 @@ from ...cluster import drain as draining
 from ...cluster import drains, quorum_check
 from ...cluster import plan as plans
 from ...cluster.administrator import still_present
+from ...cluster.catch_up import about_test_write, why_unsafe
 from ...cluster.drain_marker import DrainMarker
 from ...cluster.drains import DrainRecord
+from ...cluster.known_databases import is_there
 from ...cluster.plan import AssignStep, Plan
 from ...cluster.quorum import Member, Standing
-from ...cluster.rolling.state import is_running
-from ...cluster.survey import wait_until_followed
-from ...cluster.undrain import Undrain
-from ...cluster.write_probe import TABLE, has_database, needs_own_database
+from ...cluster.rolling.resume import give_up, stopped_at
+from ...cluster.rolling.state import Phase, RunState, is_running
+from ...cluster.undrain import Undrain, wait_until_back
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...errors import Error, Refused
 from ...system.shell_command import shell_command
-from ...wording import listed
+from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.operator import Operator, member, no_proof_option
 from ..framework.options import change_options, format_option
@@ -38,7 +39,7 @@ _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 @format_option
 def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> None:
     """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
-    its place, if there is one.
+    its place, if there is one. In LXD, MicroK8s and similar applications, the roles are left to the application.
 
     The result says "can go down" only if the other voters were shown to commit without NODE. If NODE stays a voter,
     that takes a quorum check, which makes enough of the other voters the leader in turn. If the check fails, the
@@ -56,6 +57,7 @@ def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> Non
     view, members = operator.members()
     node = member(view, members, wanted)
     plan = _show_drain(operator, plans.drain(members, node), node, no_proof)
+    _warn_of_offline_members(operator, node)
     uncertain = _warn_of_uncertain_voters(operator, plan)
     if operator.dry_run:
         return
@@ -100,7 +102,10 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
         return
     text = f"no other node can become a voter in place of {node.address}"
     skipped = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
-    if skipped:
+    product = operator.target.network.product
+    if product is not None and any(one.role != VOTER and one.online for one in plan.before):
+        text = f"{node.address} keeps its vote until {product.title} gives it to another member"
+    elif skipped:
         text += f" ({listed(skipped)}, which was drained, is skipped)"
     if meanwhile.works:
         text += (
@@ -109,6 +114,15 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
     else:
         text += ": while it is down, the cluster does not work"
     operator.console.notice(text)
+
+
+def _warn_of_offline_members(operator: Operator, node: Member) -> None:
+    """The quorum does not depend on what the application counts, but its workloads may."""
+    product = operator.target.network.product
+    for other in operator.view.nodes:
+        is_offline = other.product_state is not None and other.product_state.is_offline
+        if product is not None and is_offline and other.is_online and other.id != node.id:
+            operator.console.warning(f"{product.title} counts {other.address} as offline. Wait until it is back")
 
 
 def _warn_of_uncertain_voters(operator: Operator, plan: Plan) -> list[str]:
@@ -136,15 +150,16 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @change_options
 def undrain(call: Call, wanted: str, database: str | None = None) -> None:
-    """Take NODE back into service after maintenance. This waits until the node is back, restores the roles that `drain`
-    has changed, and waits until the node has caught up. Run it on the machine where you ran `drain`.
+    """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
+    the roles that `drain` has changed, and waits until the node has caught up. Run it on the machine where you ran
+    `drain`. If a rolling restart has stopped at NODE, this gives that run up.
 
     It does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because its
     machine may still be shutting down.
 
-    If NODE stayed a voter, only a test write can show that it has caught up. dqshell creates an empty table
-    dqshell_undrain_... in DATABASE (by default the configured one), waits until NODE has it, and drops it. From dqlite
-    1.18.3 on, the table goes into a temporary database instead. Without DATABASE, the test is skipped, with a notice.
+    If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
+    DATABASE (by default the configured one), and waits until NODE's copy has it. Without DATABASE, or where a copy may
+    crash the node, the test is skipped, with a notice.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001
@@ -153,81 +168,112 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> None:
     if database is None and not call.readonly and call.has_database():
         database = call.database
     operator = call.operator()
-    back = _decide_undrain(operator, wanted)
-    if not back.may_lag:
-        database = None
-    _show_undrain(operator, back, database)
-    if operator.dry_run:
-        return
-    if back.plan.steps or database is not None:
-        operator.console.confirm(f"Undrain {back.node.address}")
-    back.carry_out(operator, database, call.readonly)
-    if back.record is not None:
-        _report_what_is_unknown(operator, back.record, back)
-    result = f"{back.node.address} is a {ROLE_NAMES[back.role]}"
-    if back.role != SPARE:
-        result += " and has caught up" if back.has_caught_up else " and follows the leader"
-    operator.conclude(result)
-
-
-def _decide_undrain(operator: Operator, wanted: str) -> Undrain:
-    """Wait until the node is back, unless this is a dry run. Raises Error if its former role is unknown."""
     view, members = operator.members(patient=not operator.dry_run)
     node = member(view, members, wanted)
+    stopped = stopped_at(node, members)
+    back = _decide_undrain(operator, node, members, stopped)
+    tested = _database_for_test_write(operator, back, database)
+    _show_undrain(operator, back, tested)
+    if stopped is not None:
+        operator.tell("this gives up the rolling restart that has stopped here; the next one starts over")
+    if operator.dry_run:
+        return
+    if back.plan.steps or tested is not None:
+        operator.console.confirm(f"Undrain {node.address}")
+    back.carry_out(operator, tested, awaits_application=not back.is_early and not operator.force)
+    if stopped is not None:
+        give_up(stopped, back.is_early)
+    if back.record is not None:
+        _report_what_is_unknown(operator, back.record, back, database)
+    operator.conclude(_result_of(operator, back))
+
+
+def _result_of(operator: Operator, back: Undrain) -> str:
+    node, role = back.node, back.role
+    if node.is_managed:  # the application may have changed it meanwhile
+        role = still_present(operator.survey().members(), node.id, node.address).role
+    result = f"{node.address} is a {ROLE_NAMES[role]}"
+    if role != SPARE:
+        result += " and has caught up" if back.has_caught_up else " and follows the leader"
+    return result
+
+
+def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member], stopped: RunState | None) -> Undrain:
+    """Wait until the node is back, unless this is a dry run. Raises Error if its former role is unknown."""
     record = drains.find(node, members)
-    if node.marker is not None and node.marker.is_rolling and not operator.force:
+    if node.marker is not None and node.marker.is_rolling and stopped is None and not operator.force:
         _refuse_during_rolling_restart(node, members, record)
-    if record is None and node.role != VOTER:
+    if record is None and node.role != VOTER and not node.is_managed and stopped is None:
         raise Error(
             f"this machine has no record of a drain of {node.address}; it is a {ROLE_NAMES[node.role]}",
-            advice="Undrain it on the machine where it was drained; or, if it was a voter, run "
-            f"`{shell_command('dqshell', 'weight', node.address, '0')}`, which takes the drain marker away, "
-            f"and then `{shell_command('dqshell', 'assign', node.address, 'voter')}`.",
+            advice=f"Undrain it on the machine where it was drained. {_how_to_undrain_by_hand(node, members)}",
         )
     if not operator.dry_run:
         operator.policy.awaited.add(node.address)
-        wait_until_followed(node.address, operator.target, operator.console)
+        wait_until_back(operator, node)
         _, members = operator.members()
         node = still_present(members, node.id, node.address)
-    return Undrain(members, node, record)
+    has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is Phase.RETURNING
+    return Undrain(members, node, record, has_restarted=has_restarted)
+
+
+def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
+    """Another node may have taken its vote, and one more voter would then only make the quorum larger."""
+    voters = Standing(members).voters
+    commands = []
+    if node.marker is not None:
+        commands.append(shell_command("dqshell", "weight", node.address, "0"))
+    if voters % 2 == 0:
+        why = f"The cluster has {voters} voters, and one more would let it tolerate another failure"
+        commands.append(shell_command("dqshell", "assign", node.address, "voter"))
+    else:
+        why = f"The cluster has {counted(voters, 'voter')} without it, and one more would not make it safer"
+        if node.role == SPARE:
+            commands.append(shell_command("dqshell", "assign", node.address, "standby"))
+    if not commands:
+        return f"{why}."
+    return f"{why}. To take it back into service from here, run `{'`, and then `'.join(commands)}`."
 
 
 def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], record: DrainRecord | None) -> None:
     """Only on its own machine can we tell that a rolling restart has stopped."""
     if record is None or is_running(members):
         raise Refused(
-            f"not done: {node.address} was {node.marker}, and has not restarted yet",
+            f"not done: {node.maintenance}",
             advice="Wait: the rolling restart undrains it. If that has stopped, run it again on its machine. "
             "--force does it anyway.",
         )
 
 
 def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> None:
-    """Raises Refused if the plan is dangerous, and Error if the database does not exist."""
-    if back.record is not None:
+    """Raises Refused if the plan is dangerous."""
+    if back.record is not None and not back.node.is_managed:
         _report_changed_roles(operator, back.record, back.plan)
-    test_write = "" if database is None else _describe_test_write(operator, back, database)
     if back.plan.steps or operator.dry_run:
         operator.show(back.plan)
-    if test_write:
-        operator.tell(test_write)
-    if back.marker is not None:
+    if back.plan.steps and not plans.may_lend_vote(back.node, back.members):
+        operator.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
+    for address in back.unaware:
+        operator.warn_of_unknown_vote(address)
+    if database is not None:
+        operator.tell(f"test write, to see that {back.node.address} has caught up: {about_test_write(database)}")
+    if back.is_early:
         operator.console.warning(
             f"{back.node.address} has not restarted since it was {back.marker}. If its machine is still shutting down, "
             "take no other node down until it is back"
         )
 
 
-def _describe_test_write(operator: Operator, back: Undrain, database: str) -> str:
-    node = back.node
-    asked = [one.address for one in (node, *back.members) if one.online and (one is node or one.leads)]
-    if not has_database(database, asked, operator.target.network):
+def _database_for_test_write(operator: Operator, back: Undrain, database: str | None) -> str | None:
+    """None for no test write. Raises Error if the database does not exist."""
+    if database is None or not back.may_lag:
+        return None
+    if not is_there(database, operator.view, operator.target.network, operator.policy):
         raise Error(f"the cluster has no database {database!r}, or nothing in it")
-    where = "a database of its own" if needs_own_database(node.address, operator.target) else repr(database)
-    return (
-        f"test write: an empty table {TABLE}... is created in {where}, and dropped when it has arrived on "
-        f"{node.address}"
-    )
+    if reason := why_unsafe(back.node.address, database, operator.target, operator.console):
+        operator.tell(f"not checked: whether {back.node.address} has caught up; {reason}")
+        return None
+    return database
 
 
 def _report_changed_roles(operator: Operator, record: DrainRecord, plan: Plan) -> None:
@@ -243,16 +289,14 @@ def _report_changed_roles(operator: Operator, record: DrainRecord, plan: Plan) -
             )
 
 
-def _report_what_is_unknown(operator: Operator, record: DrainRecord, back: Undrain) -> None:
+def _report_what_is_unknown(operator: Operator, record: DrainRecord, back: Undrain, database: str | None) -> None:
     node, role = back.node, back.role
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
-    if role == VOTER and before in (None, (VOTER, VOTER)) and not back.has_caught_up:
+    if role == VOTER and before in (None, (VOTER, VOTER)) and not back.has_caught_up and database is None:
         operator.console.notice(
             f"{node.address} stayed a voter. Cannot tell whether it has caught up: to check, also name a database"
         )
     # After a long time, another machine may have drained it, too.
-    if role != VOTER and (before is None or time() - record.when > _OLD):
-        operator.console.notice(
-            f"{node.address} stays a {ROLE_NAMES[role]}. If it voted before it was drained: "
-            + shell_command("dqshell", "assign", node.address, "voter")
-        )
+    if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD):
+        by_hand = _how_to_undrain_by_hand(node, back.plan.after)
+        operator.console.notice(f"{node.address} stays a {ROLE_NAMES[role]}, but may have voted before. {by_hand}")

@@ -9,12 +9,15 @@ from functools import partial
 import click
 
 from ...cluster import quorum_check
+from ...cluster.catch_up import about_test_write
+from ...cluster.known_databases import is_there
 from ...cluster.quorum import Standing
+from ...cluster.rolling.options import Options
 from ...cluster.rolling.planner import look_at_all
 from ...cluster.rolling.report import NodeReport, NodeState
-from ...cluster.rolling.run import Options, RollingRestart
+from ...cluster.rolling.run import RollingRestart
 from ...cluster.rolling.state import only_run
-from ...cluster.write_probe import TABLE, has_database, needs_own_database
+from ...cluster.transfer_guards import database_to_lock
 from ...config.schema import SECONDS
 from ...driver import ROLE_NAMES, SPARE
 from ...errors import Cancelled, Error
@@ -38,6 +41,9 @@ def _command(text: str) -> str:
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=Kind("NODE"), nargs=-1)
 @click.option("--exec", type=Kind("SHELL", _command), help="the shell command that restarts a node or its machine")
+@click.option(
+    "--ready", type=Kind("SHELL", _command), help="a shell command that succeeds once the node is ready again"
+)
 @click.option("--database", type=Kind("DATABASE"), help="the application's database, instead of the configured one")
 @click.option(
     "--stable",
@@ -55,25 +61,25 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None
     """Restart all nodes, or those named, one at a time, with as few elections as possible.
 
     Each node is drained first. Then the command of --exec runs, with NODE, NODE_HOST and NODE_NAME in its environment.
-    Without --exec, you are asked to restart the node. Once the node has restarted, has stayed up for a moment and has
-    caught up, it is undrained.
+    Without --exec, you are asked to restart the node. The node is undrained once it has restarted, has stayed up for
+    a moment, and its application is back. The command of --ready gets the same variables, and is repeated until it
+    succeeds.
 
-    dqshell watches the node itself, and does not rely on the exit code of the command. Each node has 900 seconds to
-    restart; --wait changes that.
+    dqshell watches the node itself, and does not rely on the exit code of --exec. If that command fails, you get a
+    warning, and without --yes also the question whether to go on. Each node has 900 seconds to restart, and as many to
+    become ready; --wait changes that.
 
     The run stops at the first problem, and shows the state of each node. Run it again to continue from there, also
     after Ctrl-C or a reboot of this machine.
 
-    If you name the database, write transactions get up to 5 seconds to finish before the leadership moves.
-
     Examples:
       dqshell -C lxd rolling-restart --exec 'ssh "$NODE_HOST" sudo reboot'
+      dqshell rolling-restart --exec ./upgrade.sh --ready ./smoke-test.sh
       dqshell rolling-restart --dry-run
       dqshell rolling-restart 10.0.0.1:9001 10.0.0.2:9001
     """
     operator = call.operator()
     operator.force = False  # here, --force only leaves nodes out
-    ask = partial(operator.console.tell, "notice", shown=True)  # even with --quiet
     members = look_at_all(operator)
     named = list(dict.fromkeys(member(operator.view, members, one).address for one in wanted))
     operator.policy.database = _database(call, operator)
@@ -81,7 +87,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None
         if not operator.dry_run:
             stack.enter_context(only_run(members))
         options = _options(call, checks=not no_proof)
-        rolling = RollingRestart(operator, members, named, options, ask)
+        rolling = RollingRestart(operator, members, named, options)
         if not (operator.dry_run and format):
             _show_schedule(operator, rolling)
         if not operator.dry_run:
@@ -106,13 +112,11 @@ def _run(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
 
 def _database(call: Call, operator: Operator) -> str:
     """The application's database; "" if none is known to exist. Raises Error if that of --database does not."""
-    database: str | None = call.values["database"] or call.database
-    leader = operator.view.leader
-    if not database or leader is None:
+    policy, network = operator.policy, operator.target.network
+    database: str = call.values["database"] or policy.database
+    if not database:
         return ""
-    # Opening it would create it, and some servers crash with a second database.
-    is_known = call.known_databases().has(database, leader.members)
-    if is_known or has_database(database, [leader.address], operator.target.network):
+    if is_there(database, operator.view, network, policy):
         return database
     problem = f"the cluster has no database {database!r}, or nothing in it"
     if call.values["database"]:
@@ -128,6 +132,7 @@ def _options(call: Call, checks: bool) -> Options:
         wait = max(call.target.wait, _REBOOT)  # the usual one is meant for an election
     return Options(
         command=values["exec"] or "",
+        ready=values["ready"] or "",
         variables=call.environment.variables,
         has_terminal=call.environment.interactive,
         checks=checks,
@@ -135,6 +140,8 @@ def _options(call: Call, checks: bool) -> Options:
         stable=_STABLE if values["stable"] is None else values["stable"],
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
+        instruct=partial(call.console.tell, "notice", shown=True),  # even with --quiet
+        confirm=call.console.confirm,
     )
 
 
@@ -150,7 +157,10 @@ def _show_schedule(operator: Operator, rolling: RollingRestart) -> None:
     if rolling.schedule.last_transfer is not None:
         operator.tell(f"in the end, {rolling.schedule.last_transfer}")
     restart = "the command restarts it" if rolling.options.command else "you restart it"
-    operator.tell(f"each node is drained, {restart}, and it is undrained when it is back")
+    back = "back, and the command of --ready succeeds" if rolling.options.ready else "back"
+    operator.tell(f"each node is drained, {restart}, and it is undrained when it is {back}")
+    if product := operator.target.network.product:
+        operator.tell(f"{product.title} chooses the voters itself, so the later steps may change")
     for remark in (*_about_the_cost(operator, rolling), *_about_the_limits(operator, rolling)):
         operator.tell(remark)
 
@@ -180,8 +190,8 @@ def _about_the_cost(operator: Operator, rolling: RollingRestart) -> Iterator[str
     if not elections:
         return
     moves = f"the leadership moves {plural(elections, 'once', f'{elections} times')}"
-    if operator.policy.database:
-        yield f"{moves}, when no write transaction runs in {operator.policy.database!r}, or after 5 s"
+    if database := database_to_lock(operator.view, operator.target.network, operator.policy):
+        yield f"{moves}, when no write transaction runs in {database!r}, or after 5 s"
     else:
         yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
 
@@ -192,11 +202,10 @@ def _about_the_limits(operator: Operator, rolling: RollingRestart) -> Iterator[s
     if not rolling.options.checks and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
         yield "no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down"
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
-    if may_lag and not needs_own_database(may_lag[0].address, operator.target):
-        if operator.policy.database:
-            yield f"test write: an empty table {TABLE}... is created and dropped, to see that a node has caught up"
-        else:
-            yield "not checked: whether a node has caught up; that needs --database"
+    if may_lag and operator.policy.database:
+        yield f"test write, where it can show that a node has caught up: {about_test_write(operator.policy.database)}"
+    elif may_lag:
+        yield "not checked: whether a node has caught up; that needs --database"
     if rolling.planner.own in drains:
         yield f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again afterwards"
 

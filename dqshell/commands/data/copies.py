@@ -10,10 +10,8 @@ from typing import TYPE_CHECKING
 import click
 
 from ...cluster.lookup import find_node
-from ...copies.dump import NeedsMark
 from ...copies.followers import Followers
-from ...driver.quirks.refusals import SEVERAL_DATABASES
-from ...driver.quirks.releases import MIXES_DATABASES
+from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import ExitCode, InterfaceError
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
@@ -58,7 +56,7 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
         node, database = None, call.database_named(words[0])
     else:
         node, database = words
-    for line in dump_files(call.console, call.target, database, node, output, unsafe=unsafe, readonly=call.readonly):
+    for line in dump_files(call.console, call.target, database, node, output, unsafe=unsafe):
         call.console.line(line)
 
 
@@ -146,12 +144,8 @@ def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest
     if node is not None:
         member = find_node(console, target, node, lenient=True)
         role = "leader" if member.is_leader else member.role_name
-        followers = Followers(target, console, call.readonly)
-        try:
-            with target.network.connect(member.address) as connection:
-                return copy(connection, role=role or "unknown", followers=followers)
-        except NeedsMark as error:
-            console.notice(f"{error.message}; the backup is taken from the leader instead")
+        with target.network.connect(member.address) as connection:
+            return copy(connection, role=role or "unknown", followers=Followers(console))
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
@@ -272,8 +266,10 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
                 console.notice(
                     "did not check that the server accepts the tables, because that would create the database"
                 )
-            if session.is_missing() and session.kind.may(MIXES_DATABASES):
-                console.notice(SEVERAL_DATABASES)
+            if session.is_missing() and (
+                risk := risk_of_another_database(session.kind, session.members, session.network)
+            ):
+                console.notice(risk)
             console.line(str(plan))
             return None
         # The values in a backup were in a cluster before; those of another file may be a new danger.

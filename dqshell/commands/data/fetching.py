@@ -28,8 +28,6 @@ def dump_files(
     directory: str = "",
     replace: bool = False,
     unsafe: bool = False,
-    *,
-    readonly: bool,
 ) -> list[str]:
     """Copy a database's main file and WAL from `node`, or else the leader, to a directory. Returns paths and sizes.
 
@@ -46,7 +44,7 @@ def dump_files(
         if not is_node_address(node):
             address = find_node(console, target, node, lenient=True).address
         with target.network.connect(address) as connection:
-            files = copy(connection, followers=Followers(target, console, readonly))
+            files = copy(connection, followers=Followers(console))
     return [f"{path} {size}" for path, size in files]
 
 

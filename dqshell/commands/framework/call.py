@@ -222,10 +222,12 @@ class Call:
         return Operator(self.console, self.target, policy=self.policy(), force=force, dry_run=dry_run)
 
     def policy(self) -> Policy:
-        """Which nodes should lead, according to the settings."""
+        """Which nodes should lead, and which database is the application's, according to the settings."""
         from .operator import policy_of
 
-        return policy_of(None if self.at_prompt else self.chosen, self.console, self.known_databases())
+        policy = policy_of(None if self.at_prompt else self.chosen, self.console, self.known_databases())
+        policy.database = self.database or ""
+        return policy
 
     @property
     def product(self) -> str | None:
@@ -342,6 +344,11 @@ class AtPrompt(Call):
 
     def has_database(self) -> bool:
         return self.database is not None and not self._session.is_new()
+
+    def policy(self) -> Policy:
+        policy = super().policy()
+        policy.awaits_writes = not self._session.transaction.is_open  # our own cannot end while the command waits
+        return policy
 
     def leadership_moved(self) -> None:
         self._session.reconnect("leadership was transferred")

@@ -22,7 +22,7 @@ from ...cluster.transfer import consequence
 from ...cluster.transfer_guards import must_not_lead_again
 from ...config import settings
 from ...config.settings import ChosenSettings
-from ...driver import SPARE
+from ...driver import SPARE, VOTER
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.from_settings import select
 from ...errors import NoLeader, Refused
@@ -96,7 +96,9 @@ class Operator(Administrator):
         elif member.cut_off:
             self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
         if member.drained_by_others:
-            self.console.notice(f"{member.address} was {member.marker}, and has not restarted since")
+            self.console.notice(member.maintenance)
+        if member.keeps_role and member.role != VOTER and (member.address, VOTER) in plan.new_roles:
+            self.warn_of_unknown_vote(member.address)
         if member.avoided and member.address in plan.next_leaders:
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
 
@@ -151,6 +153,15 @@ class Operator(Administrator):
         name = listed.name if listed else ""
         is_lost = any(node.address == address and not node.is_online for node in self.view.nodes)
         raise _taken_back(product, why, f"Run: {product.remove_command(name, address, is_lost)}")
+
+    def warn_of_unknown_vote(self, address: str) -> None:
+        """For a member that has got its vote from us, in a product that keeps a copy of the role."""
+        product = self.target.network.product
+        assert product is not None
+        self.console.warning(
+            f"{product.title} on {address} does not learn of a vote that dqshell gives it. Restart it before it leads, "
+            "or all members go offline"
+        )
 
     def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
         """Say which of these new roles, by address, the product takes away again because of its own roles."""

@@ -117,7 +117,7 @@ def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, repl
 
     session, console = shell.session, shell.console
     database = _chosen_database(shell, name)
-    files = dump_files(console, Target.of(session), database, address, replace=replace, readonly=session.readonly)
+    files = dump_files(console, Target.of(session), database, address, replace=replace)
     if console.is_for_a_person:
         for file in files:
             console.line(file)

@@ -15,10 +15,8 @@ from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSE
 _log = Logger(__name__)
 
 # Opening a second name is enough (see MIXES_DATABASES).
-SEVERAL_DATABASES = (
-    "dqlite 1.17.0 to 1.18.1 (but not 1.17.3) crashes and mixes data up if there is more than one database, and this "
-    "server may be such a release"
-)
+MIXING = "dqlite 1.17.0 to 1.18.1 (but not 1.17.3) crashes and mixes data up if there is more than one database"
+SEVERAL_DATABASES = f"{MIXING}, and this server may be such a release"
 
 MAX_DATABASE_NAME = 500  # bytes; from 512 on, servers close the connection or crash (dqlite src/db.c, MAX_PATHNAME)
 

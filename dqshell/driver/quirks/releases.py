@@ -10,6 +10,8 @@ the release down to one of KINDS:
     server = identify(connection)
     if server.may(LOSES_RETURNING):
         ...
+
+That is right for what happens on this one node. For anything that is replicated, ask routing/member_releases.py.
 """
 
 from __future__ import annotations
@@ -83,6 +85,10 @@ CRASHES_ON_FILES = Releases("", "1.18.1")
 CANNOT_SHRINK = Releases("", "1.18.1")
 """Up to 1.13, they never again make a snapshot of a database that VACUUM has shrunk, so their log grows until no node
 can lead. Later ones have no VACUUM."""
+
+CANNOT_DELETE = Releases("", "1.18.2")
+"""They have no PRAGMA delete_database. If a newer leader runs it, they keep a database without pages, and no release
+starts from a snapshot that has one."""
 
 MIXES_DATABASES = Releases("1.17.0", "1.18.1")
 """At the next snapshot, a node with more than one database crashes, or mixes up their pages (fsm.c, freeSnapshotBufs).

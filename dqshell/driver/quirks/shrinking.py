@@ -63,6 +63,14 @@ def next_unvacuumed_version(row: Sequence[object]) -> int:
     return leaps * _LEAP + objects
 
 
+def next_version(row: Sequence[object]) -> int:
+    """The next schema version that says the same about a VACUUM as the present one, given the answer to SHAPE."""
+    shape = Shape.from_row(row)
+    if shape.was_never_vacuumed:
+        return next_unvacuumed_version(row)
+    return shape.schema_version + 1
+
+
 class Shape(NamedTuple):
     """What the leader tells about a database, as far as it decides whether DUMP is safe."""
 
@@ -86,6 +94,11 @@ class Shape(NamedTuple):
         shape = cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects, version)
         _log.debug("DUMP of this database is %s", f"dangerous: {shape.danger}" if shape.danger else "safe")
         return shape
+
+    @property
+    def has_never_shrunk(self) -> bool:
+        """Whether DUMP is safe even on a node that lags."""
+        return self.was_never_vacuumed and not self.auto_vacuum
 
     @property
     def is_large(self) -> bool:

@@ -108,17 +108,25 @@ class Databases:
         """All known and configured names for the cluster with these members."""
         return list(dict.fromkeys([*self._usual, *self._names_seen(members)]))
 
+    def surely_there(self, members: Sequence[ServerInfo]) -> list[str]:
+        """The names that were found in this very cluster, the newest first.
+
+        One common member is not enough for that: the first node of each new cluster has the same id.
+        """
+        names = list(self._names_seen(members, least=min(2, len(members))))
+        return list(dict.fromkeys(reversed(names)))
+
     def add(self, name: str, members: Sequence[ServerInfo]) -> None:
         """Remember a name."""
         self._file.add(f"{','.join(_member_keys(members))} {name.encode('utf-8', 'surrogateescape').hex()}")
 
-    def _names_seen(self, members: Sequence[ServerInfo]) -> Iterator[str]:
-        """Names whose cluster shares at least half of its members with this one."""
+    def _names_seen(self, members: Sequence[ServerInfo], least: int = 1) -> Iterator[str]:
+        """Names whose cluster shares at least half of its members with this one, and no fewer than `least`."""
         now = set(_member_keys(members))
         for line in self._file.read():
             then, _, name = line.partition(" ")
             before = then.split(",")
-            if 2 * len(now.intersection(before)) >= len(before):
+            if len(now.intersection(before)) >= max(len(before) / 2, least):
                 try:
                     yield bytes.fromhex(name).decode("utf-8", "surrogateescape")
                 except ValueError:  # an incomplete line

@@ -25,10 +25,9 @@ from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wording import listed
 from ..node.connection import Connection, Unsent
-from ..quirks.refusals import SEVERAL_DATABASES
-from ..quirks.releases import MIXES_DATABASES
 from ..routing.cluster_cache import Databases
 from ..routing.databases import find
+from ..routing.member_releases import risk_of_another_database
 from ..routing.reply import Result
 from .state import State
 
@@ -106,10 +105,14 @@ class Creation:
         self.is_settled = True
         return None
 
-    def _announce(self) -> None:
-        if self._allowed is None and self._link.kind.may(MIXES_DATABASES):
-            self._link.listener.notice(SEVERAL_DATABASES)
-        self._link.listener.creates(self._database, self._allowed is None)
+    def _announce(self, only_if_risky: bool = False) -> None:
+        link = self._link
+        risk = risk_of_another_database(link.kind, link.members, link.network)
+        if only_if_risky and not risk:
+            return
+        if risk and self._allowed is None:
+            link.listener.notice(risk)
+        link.listener.creates(self._database, self._allowed is None)
 
     def _run_without(self, connection: Connection, statement: Statement) -> Result | None:
         """Run a statement on a bare connection. Returns None if the database now exists and the statement must be
@@ -150,8 +153,7 @@ class Creation:
         only if that may harm the server. Raises Refused, DatabaseError."""
         assert self._link.connection is not None
         self._check_name()
-        if self._link.kind.may(MIXES_DATABASES):
-            self._announce()
+        self._announce(only_if_risky=True)
         if self._link.is_bare:  # a name that is remembered, or that of a product, was opened without a look
             with Unsent(self._link.connection):
                 self._make(self._link.connection)

@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 
 from dqshell import errors
+from dqshell.cluster.known_databases import has_database, known_databases
 from dqshell.cluster.policy import Policy
 from dqshell.cluster.target import Target
-from dqshell.cluster.transfer_guards import between_writes, is_stuck, must_not_lead_again
-from dqshell.cluster.write_probe import TABLE, has_database, needs_own_database, prove_write, wait_until_caught_up
-from dqshell.driver import Connection, Network
+from dqshell.cluster.transfer_guards import between_writes, database_to_lock, is_stuck, must_not_lead_again
+from dqshell.cluster.write_probe import prove_write
+from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import KINDS
+from dqshell.driver.routing.cluster_cache import Databases
 from tests.cluster.views import voters
 from tests.driver.simulated import (
     BUSY,
     CRASH,
-    CTRL_C,
     DROPPED,
     FROZEN,
     LEADERSHIP_LOST,
@@ -121,7 +120,7 @@ def test_an_error_of_the_transfer_is_not_swallowed_and_releases_the_lock(sim):
 def test_a_leader_is_stuck_and_marked_only_if_it_is_to_blame(sim, kind, request_, faults, expected):
     sim.kind = kind
     sim.fail(request_, *faults)
-    assert is_stuck(N1, sim.members, sim.network, Policy(database="db")) is expected
+    assert is_stuck(N1, ["db"], sim.network, sim.told) is expected
     assert split_weight(sim.weights.get(N1, 0))[1] is (RestartMark.CUT_RESULT if expected else None)
     assert (databases(sim), sim.count("delete_database"), sim.is_locked) == (["db"], 0, False)
 
@@ -130,45 +129,47 @@ def test_a_leader_is_judged_by_its_own_release(sim, monkeypatch):
     upgrade_only(N2, NEWEST, sim, monkeypatch)
     sim.leader = N2
     sim.fail("SELECT 1", STUCK)
-    assert is_stuck(N2, sim.members, sim.network, Policy(database="db"))
+    assert is_stuck(N2, ["db"], sim.network, sim.told)
 
 
 def test_a_leader_that_does_not_answer_at_all_is_not_stuck(sim):
     sim.kind = NEWEST
     sim.fail("SELECT 1", STUCK.but(then=lambda: sim.down.add(N1)))
-    assert [is_stuck(N1, sim.members, sim.network, Policy()) for _ in range(2)] == [False, False]
-
-
-class Known:
-    """The names of databases that were seen, of which "gone" is not known to exist."""
-
-    def names(self, members):
-        return ["gone", "db", "other"]
-
-    def has(self, name, members):
-        return name != "gone"
+    assert [is_stuck(N1, ["db"], sim.network, sim.told) for _ in range(2)] == [False, False]
 
 
 @pytest.mark.parametrize("is_locked", [False, True])
 def test_on_1_18_2_one_database_that_stays_locked_is_enough(sim, is_locked):
     sim.kind, sim.network.timeout = V1_18_2, 0.05
     sim.connect("other").execute("BEGIN IMMEDIATE" if is_locked else "SELECT 1")
-    assert is_stuck(N1, sim.members, sim.network, Policy(databases=Known())) is is_locked
+    assert is_stuck(N1, ["db", "other"], sim.network, sim.told) is is_locked
     assert (databases(sim), sim.count("ROLLBACK"), sim.clock.elapsed < 0.06) == (["db", "other"], 2 - is_locked, True)
 
 
 def test_a_newer_leader_is_asked_in_the_first_database_that_exists(sim):
     sim.kind = NEWEST
-    is_stuck(N1, sim.members, sim.network, Policy(databases=Known()))
+    is_stuck(N1, ["db", "other"], sim.network, sim.told)
     assert [request for _, request in sim.requests if "OPEN" in request] == ["OPEN db"]
 
 
-@pytest.mark.parametrize("fault", [None, CLOSES])
-def test_a_database_that_was_made_for_the_question_is_deleted_if_possible(sim, fault):
+def test_without_a_known_database_a_leader_is_not_checked(sim):
     sim.kind = NEWEST
-    sim.fail("delete_database", fault)
-    assert not is_stuck(N1, sim.members, sim.network, Policy())
-    assert (sim.count("SELECT 1"), len(databases(sim))) == (1, 2 if fault else 1)
+    assert is_stuck(N1, [], sim.network, sim.told) is False
+    assert (sim.count("OPEN"), sim.told.notices) == (0, [Facts("not checked", N1)])
+
+
+def test_only_databases_of_this_very_cluster_are_opened_unasked(sim, tmp_path):
+    view, known = voters(3).view, Databases(str(tmp_path / "known-databases"))
+    members = view.leader.members
+    for name, seen_with in ("older", members), ("db", members), ("foreign", members[:1]):
+        known.add(name, seen_with)
+    assert known_databases(view, sim.network, Policy(databases=known)) == ["db", "older"]
+    assert known_databases(view, sim.network, Policy(databases=known, database="typo")) == []
+    assert database_to_lock(view, sim.network, Policy(databases=known)) == "db"
+    assert database_to_lock(view, sim.network, Policy(databases=known, awaits_writes=False)) == ""
+    assert database_to_lock(view, sim.network, Policy()) == ""
+    view.leader.restart_mark = RestartMark.CUT_RESULT
+    assert (database_to_lock(view, sim.network, Policy(databases=known)), sim.count("OPEN")) == ("", 0)
 
 
 # Test writes.
@@ -252,130 +253,7 @@ def test_where_opening_is_a_risk_a_follower_that_answers_is_asked_for_the_databa
 
 def test_the_newest_servers_are_asked_for_a_database_only_if_they_lead(sim):
     sim.kind = NEWEST
-    assert [has_database("db", nodes, sim.network) for nodes in ([N2], [N2, N1])] == [False, True]
+    assert has_database("db", voters(3).view, sim.network)
+    assert {node for node, request in sim.requests if request.endswith(" db")} == {N1}
     with pytest.raises(errors.EndangersServer):
-        has_database("db-wal", [N1], sim.network)
-
-
-def catch_up(sim, readonly=False, wait=15.0):
-    wait_until_caught_up(N2, "db", Target([N1], sim.network, wait), sim.told, readonly)
-
-
-@pytest.mark.parametrize("kind", [OLDEST, V1_18_2, NEWEST], ids=str)
-def test_a_node_has_caught_up_when_its_own_copy_has_the_test_table(sim, kind):
-    sim.kind, sim.behind[N2] = kind, 3
-    catch_up(sim)
-    assert [node for node, request in sim.requests if "DUMP" in request] == [N2] * 4
-    assert (sim.count("DUMP db") == 0, tables(sim), databases(sim)) == (kind is NEWEST, ["t"], ["db"])
-    assert (sim.told.notices, sim.told.waits[-1]) == ([], "")
-
-
-@pytest.mark.parametrize("is_down", [False, True])
-def test_a_node_that_does_not_catch_up_times_out_and_leaves_no_table(sim, is_down):
-    sim.behind[N2] = 999
-    sim.down = {N2} if is_down else set()
-    with pytest.raises(errors.TimedOut) as caught:
-        catch_up(sim)
-    assert (round(sim.clock.elapsed), tables(sim), "refused" in caught.value.reason) == (15, ["t"], is_down)
-
-
-def test_the_table_of_an_earlier_test_write_does_not_show_that_a_node_has_caught_up(sim, monkeypatch):
-    old_copy = f"CREATE TABLE {TABLE}{'0' * 32} (x)".encode()
-    monkeypatch.setattr(Connection, "dump", lambda *_: [old_copy])
-    sim.kind = OLDEST
-    with pytest.raises(errors.TimedOut):
-        catch_up(sim)
-
-
-@pytest.mark.parametrize(("wait", "rest"), [(60, 10), (5, 3)])
-def test_a_node_gets_five_times_as_long_to_rest_as_its_copy_took(sim, wait, rest):
-    sim.fail("DUMP", SYNTAX.but(then=lambda: sim.clock.sleep(2)))
-    catch_up(sim, wait=wait)
-    assert round(max(sim.clock.pauses)) == rest
-
-
-@pytest.mark.parametrize(("wait", "seconds"), [(1, 5), (30, 30)])
-def test_a_node_gets_the_rest_of_the_wait_for_a_copy_but_at_least_the_timeout(sim, wait, seconds):
-    sim.fail("DUMP", STUCK)
-    with pytest.raises(errors.TimedOut):
-        catch_up(sim, wait=wait)
-    assert (round(sim.clock.elapsed), sim.count("DUMP")) == (seconds, 1)
-
-
-def test_a_node_that_dies_of_a_copy_is_not_asked_again(sim):
-    sim.fail("DUMP", CLOSES)
-    with pytest.raises(errors.ReadCutOff):
-        catch_up(sim)
-    assert (sim.count("DUMP"), tables(sim)) == (1, ["t"])
-
-
-def test_a_node_that_comes_back_with_a_newer_server_gets_no_request_for_a_copy(sim, monkeypatch):
-    sim.fail("DUMP", SYNTAX.but(then=lambda: upgrade_only(N2, NEWEST, sim, monkeypatch)))
-    with pytest.raises(errors.Refused):
-        catch_up(sim)
-    assert sim.count("DUMP") == 1
-
-
-@pytest.mark.parametrize("upgraded", [N1, N2])
-def test_a_node_that_answers_tells_its_own_release(sim, monkeypatch, upgraded):
-    upgrade_only(upgraded, NEWEST, sim, monkeypatch)
-    assert needs_own_database(N2, Target([N1], sim.network)) is (upgraded == N2)
-
-
-@pytest.mark.parametrize(("down", "expected"), [([], True), ([N2], True), ([N1], True), ([N1, N2], False)])
-def test_another_node_tells_the_release_of_one_that_is_down(sim, down, expected):
-    sim.kind, sim.down = NEWEST, set(down)
-    assert needs_own_database(N2, Target([N1], sim.network)) is expected
-
-
-@pytest.mark.parametrize(("timeout", "seconds"), [(5, 2), (1, 1)])
-def test_a_node_gets_at_most_two_seconds_to_tell_its_release(sim, monkeypatch, timeout, seconds):
-    sim.network.timeout, connect, timeouts = timeout, Network.connect, []
-    monkeypatch.setattr(Network, "connect", lambda self, node, limit: timeouts.append(limit) or connect(self, node))
-    needs_own_database(N2, Target([N1], sim.network))
-    assert timeouts == [seconds]
-
-
-def test_our_own_tables_and_databases_get_random_names_and_need_no_consent(sim):
-    sim.kind = NEWEST
-    sim.told.creates = lambda *_: pytest.fail("the user is asked")
-    for _ in range(2):
-        catch_up(sim)
-        is_stuck(N1, sim.members, sim.network, Policy())
-    names = set(re.findall(r"dqshell_(undrain|probe)_([0-9a-f]+)", str(sim.requests)))
-    assert sorted((kind, 4 * len(digits)) for kind, digits in names) == [("probe", 64)] * 2 + [("undrain", 128)] * 4
-
-
-def test_a_read_only_session_makes_no_test_table(sim):
-    with pytest.raises(errors.Refused):
-        catch_up(sim, readonly=True)
-    assert (sim.count(TABLE), sim.told.notices) == (0, [])
-
-
-@pytest.mark.parametrize(
-    ("faults", "expected", "drops"),
-    [
-        ([LEADERSHIP_LOST.but(runs=True)], None, 1),
-        ([SYNTAX], errors.ProgrammingError, 0),
-        ([LEADERSHIP_LOST.but(runs=True), SYNTAX], errors.ProgrammingError, 1),
-        ([CTRL_C.but(runs=True)], errors.Abandoned, 1),
-    ],
-)
-def test_a_test_table_is_dropped_if_it_may_have_been_made(sim, faults, expected, drops):
-    sim.fail("CREATE TABLE", *faults)
-    if expected:
-        with pytest.raises(expected):
-            catch_up(sim)
-    else:
-        catch_up(sim)
-    assert (sim.count("DROP TABLE"), tables(sim)) == (drops, ["t"])
-
-
-@pytest.mark.parametrize(
-    ("faults", "is_left"), [([LEADERSHIP_LOST] * 4, False), ([LEADERSHIP_LOST] * 5, True), ([SYNTAX], True)]
-)
-def test_the_user_is_told_of_a_test_table_that_could_not_be_dropped(sim, faults, is_left):
-    sim.fail("DROP TABLE", *faults)
-    catch_up(sim)
-    left = tables(sim)[1:]
-    assert ([notice for notice in sim.told.notices if TABLE in notice], len(left)) == (list(map(Facts, left)), is_left)
+        has_database("db-wal", voters(3).view, sim.network)

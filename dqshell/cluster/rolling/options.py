@@ -1,0 +1,36 @@
+"""Hold what the user wants of a rolling restart."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Options:
+    """The options of one run.
+
+    command       restarts a node; "" if a person does it
+    ready         succeeds once a node may be relied on again; "" for none
+    variables     the environment of both commands
+    has_terminal  the command that restarts a node may ask the user
+    checks        make quorum checks
+    wait          seconds for a node to restart, and as many for each later step of its return
+    stable        seconds for which it must then stay up
+    skips_absent  leave out nodes that are down or drained at the start, instead of refusing
+    start_over    ignore which nodes an earlier run has restarted
+    instruct      tells a person to do something
+    confirm       asks a person whether to go on, and raises Refused if not; with --yes, it does nothing
+    """
+
+    command: str
+    ready: str
+    variables: Mapping[str, str]
+    has_terminal: bool
+    checks: bool
+    wait: float
+    stable: float
+    skips_absent: bool
+    start_over: bool
+    instruct: Callable[[str], None]
+    confirm: Callable[[str], None]

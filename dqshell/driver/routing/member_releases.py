@@ -1,0 +1,87 @@
+"""Decide whether something that is replicated is safe for every member of a cluster.
+
+While a cluster is upgraded, its members run different releases. The leader's release decides only what happens on the
+leader. A new database, a deletion and a VACUUM also reach all other members: one that is down gets them when it
+returns, and a spare when it is promoted. A member that does not answer may have any release.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...errors import EndangersServer, Error
+from ...sqltext.statement import Statement
+from ...system.log import Logger
+from ...system.threads import ask_all
+from ...wire.messages import ServerInfo
+from ...wording import listed
+from ..node.connection import Connection
+from ..quirks.refusals import MIXING, SEVERAL_DATABASES
+from ..quirks.releases import CANNOT_DELETE, CANNOT_SHRINK, MIXES_DATABASES, Releases, identify
+from .network import Network
+
+_log = Logger(__name__)
+
+_NAMED = 3  # members in one message
+_FOR_A_WARNING = 1.0  # seconds for members to answer, if silence only leads to a warning
+
+
+def members_that_may(
+    flaw: Releases, members: Sequence[ServerInfo], network: Network, seconds: float | None = None
+) -> str:
+    """Which members may have this flaw, as in "10.0.0.3:9001 does not answer"; "" if none may.
+
+    All are asked now, because any of them may have been restarted with another release.
+    """
+
+    def ask(address: str) -> tuple[str, Releases | None]:
+        try:
+            with network.connect(address) as connection:
+                return address, identify(connection)
+        except Error:
+            return address, None
+
+    addresses = [member.address for member in members]
+    kinds = dict(ask_all(ask, addresses, seconds or network.timeout))
+    found = []
+    for address in addresses:
+        kind = kinds.get(address)
+        if kind is None:
+            found.append(f"{address} does not answer (it may run any release)")
+        elif kind.may(flaw):
+            found.append(f"{address} runs dqlite {kind}")
+    return listed(found, _NAMED) if found else ""
+
+
+def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], network: Network) -> str:
+    """The warning for somebody who creates a database, which opening it is enough for; "" if that is safe."""
+    if leader.may(MIXES_DATABASES):
+        return SEVERAL_DATABASES
+    if len(members) == 1:
+        return ""
+    who = members_that_may(MIXES_DATABASES, members, network, min(_FOR_A_WARNING, network.timeout))
+    return f"{MIXING}, and {who}" if who else ""
+
+
+def check_members(statement: Statement, leader: Connection, kind: Releases, network: Network) -> None:
+    """Refuse a statement that the leader can run, but another member may not survive. `kind` is the leader's.
+
+    Raises EndangersServer, DatabaseError.
+    """
+    if statement.deletes_database:
+        name, flaw = "PRAGMA delete_database", CANNOT_DELETE
+        harm = "a node before dqlite 1.18.3 may crash after it, and never start again"
+    elif statement.verb == "VACUUM":
+        name, flaw = "VACUUM", CANNOT_SHRINK
+        harm = "a node before dqlite 1.18.2 may never make a snapshot again"
+    else:
+        return
+    if kind.may(flaw):
+        return  # the leader cannot run it, which has a message of its own
+    who = members_that_may(flaw, leader.cluster(), network)
+    if who:
+        reason = f"{name} is refused: {harm}, and {who}"
+        _log.info("%s", reason)
+        raise EndangersServer(
+            reason, advice=f"Run it when all members are up, and have been upgraded. {EndangersServer.advice}"
+        )

@@ -1,0 +1,220 @@
+"""rolling-restart: when a node counts as back, and what becomes of a run that does not get that far."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import threading
+import time
+from pathlib import Path
+
+import pytest
+
+from dqshell.driver import Connection, Session
+from dqshell.errors import Refused
+from dqshell.output.console import Console
+from tests.cli.test_rolling_restart import Site, site, states
+from tests.cluster.reboots import restart
+from tests.conftest import STEADY_LATENCY_MS
+from tests.driver.nodes import wait_until
+from tests.facts import Facts
+
+__all__ = ["site"]
+
+slow = pytest.mark.slow
+
+
+def follow(site, advice):
+    """Type all commands of the advice."""
+    commands = re.findall(r"`dqshell ([^`]*)`", advice)
+    assert commands, advice
+    for command in commands:
+        words = shlex.split(command)
+        done = site.run(*words, *([] if "weight" in words else ["--yes"]))
+        assert done.code == 0, done
+
+
+def test_a_node_stays_drained_for_everybody_until_it_is_ready(site, tmp_path):
+    node, gate = site.follower, tmp_path / "gate"
+    other = next(address for address in site.cluster.addresses if address != node)
+    words = node, "--no-proof", "--ready", f'echo "HEALTH_WARN on $NODE_HOST"; test -e {gate}', "-f", "json"
+    done = site.roll(*words, "--wait", "4")
+    assert (done.code, states(done)) == (124, ["not undrained"]), done
+    assert done.stderr == Facts("error", f"{node} is not ready", "exited with 1: HEALTH_WARN on 127.0.0.1")
+    for second in ["drain", "--yes", other], ["rolling-restart", "--yes", "--exec", site.command]:
+        done = site.run(*second, XDG_STATE_HOME=str(tmp_path / "elsewhere"))
+        assert (done.code, done.stderr) == (7, Facts(node, "rolling restart", "not back in service")), done
+    done = site.roll(node, "--no-proof", "--ready", f"test -e {gate} || ! touch {gate}", "-f", "json")
+    assert (done.code, states(done), site.asked) == (0, ["done"], [node]), done
+    assert site.roles_and_weights() == [("voter", 0)] * 3
+
+
+@slow
+def test_a_check_that_hangs_is_killed_and_undrain_gives_the_run_up(site, tmp_path):
+    pid = tmp_path / "pid"
+    ready = f"if [ -e {pid} ]; then sleep 600 & echo $! > {pid}; wait; else touch {pid}; fi"
+    done = site.roll("--no-proof", "--ready", ready, "--wait", "4", "-f", "json")
+    assert (done.code, states(done)) == (124, ["done", "not undrained", "pending"]), done
+    cmdline = Path(f"/proc/{pid.read_text().strip()}/cmdline")
+    assert not cmdline.exists() or not cmdline.read_bytes()
+    changed = site.run("rolling-restart", "-q", "--dry-run", "--no-proof", "--exec", "another")
+    assert changed.stderr == Facts("warning", site.asked[0], "another command", "--start-over"), changed
+    done = site.run("undrain", "--yes", site.asked[1])
+    assert (done.code, "gives up" in done.stderr, "has not restarted" in done.stderr) == (0, True, False), done
+    done = site.roll("--no-proof")
+    assert (done.code, done.stderr, sorted(site.asked[2:])) == (0, Facts("was given up"), site.cluster.addresses), done
+
+
+def test_a_weight_that_the_program_sets_at_its_start_stays(site):
+    def reboot(address, process):
+        process.kill()
+        restart(site.cluster, address)
+        with Connection.connect(address) as connection:
+            connection.weight(9)
+
+    node, site.reboot = site.follower, reboot
+    assert [site.roll(node, "--no-proof").code for _ in range(2)] == [-9, 0]
+    assert site.roles_and_weights()[site.number(node) - 1] == ("voter", 9)
+
+
+@slow
+def test_a_command_that_fails_is_never_hidden_and_a_person_can_stop_it(site, monkeypatch):
+    failing = site.command.replace("exit 255", "exit 3")
+    questions = []
+
+    def answer(_, question):
+        questions.append(question)
+        if len(questions) > 1:
+            raise Refused("cancelled")
+
+    def machine():
+        wait_until(lambda: bool(site.asked), "the command does not run")
+        restart(site.cluster, site.asked[0])
+
+    monkeypatch.setattr(Console, "confirm", answer)
+    rebooting = threading.Thread(target=machine)
+    rebooting.start()
+    done = site.run("rolling-restart", "--no-proof", "--stable", "0", "--exec", failing, "-f", "json")
+    rebooting.join()
+    assert (done.code, states(done), questions[1]) == (1, ["pending"] * 3, Facts("exit code 3", "2 more nodes")), done
+    assert site.roles_and_weights() == [("voter", 0)] * 3
+    done = site.roll("-q", "--no-proof", "--exec", failing)
+    assert (done.code, done.stderr.count("warning: the command has failed with exit code 3")) == (0, 3), done
+
+
+@slow
+@pytest.mark.parametrize("spares", [0, 1])
+def test_a_node_that_returns_with_an_empty_disk_is_replaced_as_advised(fresh_cluster, tmp_path, spares):
+    site = Site(fresh_cluster(3, STEADY_LATENCY_MS, spares), tmp_path)
+    node = site.follower
+    number = site.number(node)
+
+    def reinstall(*_):
+        site.cluster.wipe(number)
+        site.cluster.start(number)
+
+    site.reboot = reinstall
+    done = site.roll(node, "--no-proof")
+    assert (done.code, done.stderr) == (1, Facts(node, "without its data")), done
+    follow(site, done.stderr)
+    role = "standby" if spares else "voter"
+    assert site.run("add", "--yes", node, "--id", str(site.cluster.nodes[number - 1].id), "--role", role).code == 0
+    done = site.roll(node, "--no-proof")
+    assert (done.code, done.stdout, site.asked) == (0, Facts("3 voters, 3 online"), [node]), done
+    assert site.run("health").code == 0
+
+
+@pytest.mark.parametrize(("voters", "spares"), [(3, 1), pytest.param(4, 0, marks=slow)])
+def test_the_advice_of_undrain_on_another_machine_leaves_three_voters(fresh_cluster, tmp_path, voters, spares):
+    site = Site(fresh_cluster(voters, STEADY_LATENCY_MS, spares), tmp_path)
+    node = site.follower
+    assert site.run("drain", "--yes", node, XDG_STATE_HOME=str(tmp_path / "elsewhere")).code == 0
+    done = site.run("undrain", "--yes", node)
+    assert done.code == 1, done
+    follow(site, done.stderr)
+    assert sorted(site.roles_and_weights()) == [("stand-by", 0), *[("voter", 0)] * 3]
+
+
+@pytest.mark.parametrize("command", ["transfer --away-from", "drain --no-proof", "remove --no-proof"])
+def test_every_handover_lets_a_running_write_end(site, command):
+    assert site.run("shop", "CREATE TABLE t (n)", DQSHELL_CREATE="").code == 0
+    results = []
+    with Session(site.cluster.addresses, "shop") as session:
+        session.run("BEGIN IMMEDIATE")
+        session.run("INSERT INTO t VALUES (1)")
+        leader = session.node
+        application = threading.Timer(1.0, lambda: results.append(session.run("COMMIT")))
+        application.start()
+        done = site.run(*command.split(), leader, "--yes")
+        application.join()
+    assert (done.code, len(results)) == (0, 1), done
+    assert site.run("leader").stdout.strip() != leader
+
+
+# The tables of LXD on plain nodes. tests/twin and tests/peers have LXD itself.
+
+LXD = "-C", "lxd", "--transport", "tcp"
+
+
+@pytest.fixture
+def lxd(fresh_cluster, tmp_path):
+    site = Site(fresh_cluster(3, STEADY_LATENCY_MS, 1), tmp_path)
+    rows = ", ".join(f"('m{site.number(address)}', '{address}')" for address in site.cluster.addresses)
+    script = f"""
+        CREATE TABLE nodes (id INTEGER PRIMARY KEY, name, address, schema DEFAULT 60, api_extensions DEFAULT 300,
+            state DEFAULT 0, heartbeat DEFAULT (datetime('now', '+1 hour')));
+        CREATE TABLE nodes_roles (node_id, role);
+        INSERT INTO nodes (name, address) VALUES {rows}"""
+    assert site.run("db.bin", script).code == 0
+    return site
+
+
+def beat(lxd, address, when):
+    done = lxd.run("db.bin", f"UPDATE nodes SET heartbeat = datetime('now', '{when}') WHERE address = '{address}'")
+    assert done.code == 0, done
+
+
+@pytest.mark.parametrize("last", ["-5 seconds", pytest.param("-1 hour", marks=slow)])
+def test_the_roles_are_left_to_the_application_and_its_next_heartbeat_is_waited_for(lxd, last):
+    before = lxd.roles_and_weights()
+
+    def reboot(address, process):
+        assert [role for role, _ in lxd.roles_and_weights()] == [role for role, _ in before]
+        beat(lxd, address, last)
+        restart(lxd.cluster, address)
+        time.sleep(3)
+        assert process.poll() is None
+        beat(lxd, address, "+1 second")
+
+    lxd.reboot = reboot
+    done = lxd.roll(*LXD, lxd.follower, "--no-proof")
+    assert (done.code, "not checked" in done.stderr, lxd.roles_and_weights()) == (0, False, before), done
+
+
+def test_no_node_goes_down_while_the_application_misses_another(lxd, monkeypatch):
+    monkeypatch.setattr("dqshell.cluster.application.ROUNDS", 0.0)
+    beat(lxd, lxd.cluster.addresses[3], "-1 hour")
+    done = lxd.run(*LXD, "rolling-restart", "--yes", "--wait", "1", "--exec", lxd.command, lxd.follower)
+    assert (done.code, done.stderr, lxd.asked) == (124, Facts("LXD counts m4 as offline", "--force"), []), done
+    assert lxd.run(*LXD, "-q", "drain", "--dry-run", lxd.follower).stderr == Facts("warning", "as offline")
+
+
+def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd):
+    node = lxd.follower
+    beat(lxd, node, "-1 hour")
+    assert lxd.run("db.bin", f"UPDATE nodes SET schema = 61 WHERE address = '{node}'").code == 0
+    done = lxd.run(*LXD, "undrain", "--yes", node)
+    assert (done.code, done.stderr) == (0, Facts("not checked", "until all are upgraded")), done
+
+
+def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
+    """Released versions have drained LXD as they drain a plain cluster."""
+    monkeypatch.setattr("dqshell.cluster.application.ROUNDS", 0.0)
+    node = lxd.follower
+    assert lxd.run("drain", "--yes", node).code == 0
+    done = lxd.run(*LXD, "undrain", "--yes", node)
+    assert (done.code, done.stderr) == (0, Facts("warning", "LXD has not chosen another voter")), done
+    rows = json.loads(lxd.run("nodes", "-f", "json").stdout)
+    assert [row["address"] for row in rows if row["role"] != "voter"] == [node, lxd.cluster.addresses[3]]
+    assert ({row["weight"] for row in rows}, list(lxd.home.rglob("drained/*.json"))) == ({0}, [])

@@ -1,0 +1,73 @@
+"""Nothing is replicated that an older member cannot survive. tests/twin follows whole upgrades to their end."""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell.driver import Connection, Session
+from dqshell.errors import EndangersServer
+from tests.cli.program import within
+from tests.driver.nodes import leader_of
+from tests.facts import Facts
+from tests.twin.releases import mixed_cluster, upgrade
+
+pytestmark = pytest.mark.mixed
+
+
+@pytest.fixture
+def mixed():
+    """The third node has yet to be upgraded. The database has had a migration, and is large enough to be copied."""
+    with mixed_cluster("forky", "forky", "trixie") as cluster:
+        with Session(cluster.addresses, "app", create=True) as session:
+            session.run("CREATE TABLE t AS SELECT zeroblob(13000000) AS b")
+            session.run("ALTER TABLE t ADD note")
+        yield cluster
+
+
+def run(cluster, *words, **variables):
+    return within("-s", ",".join(cluster.addresses), *words, **variables)
+
+
+def test_no_command_opens_another_database(mixed, tmp_path, monkeypatch):
+    first, new, old = mixed.addresses
+    opened = set()
+    open_ = Connection.open
+    monkeypatch.setattr(Connection, "open", lambda self, name: opened.add(name) or open_(self, name))
+    copy = str(tmp_path / "copy.db")
+    commands = [
+        (["compare", "app"], 0, "has the same data"),
+        (["backup", "app", copy, "--node", new], 0, new),
+        (["undrain", "--yes", old, "app"], 0, "is a voter and has caught up"),
+        (["undrain", "--yes", new, "app"], 0, f"not checked: whether {new} has caught up"),
+        (["undrain", "--yes", new, "typo"], 1, "no database"),
+        (["health", "--write", "typo"], 7, "no database"),
+        (["transfer", "--yes", new], 0, f"not checked: whether {new} serves clients"),
+        (["drain", "--yes", old], 0, "can go down"),
+    ]
+    for number, (words, code, said) in enumerate(commands):
+        done = run(mixed, *words, XDG_STATE_HOME=str(tmp_path / str(number)))
+        assert (done.code, done.stdout + done.stderr) == (code, Facts(said)), done
+    mixed.kill(3)
+    other = new if leader_of(mixed, [1, 2]) == 1 else first
+    assert run(mixed, "transfer", "--yes", other, DQSHELL_DATABASE="typo").code == 0
+    assert opened == {"app"}
+
+
+def test_vacuum_and_deletion_wait_for_the_last_member(mixed):
+    old = mixed.addresses[2]
+    with Session(mixed.addresses, "app") as session:
+        for reason in f"{old} runs dqlite 1.12.0 to 1.18.1", f"{old} does not answer":
+            if "answer" in reason:
+                mixed.stop(3)
+            with pytest.raises(EndangersServer, match=reason):
+                session.run("VACUUM")
+            with pytest.raises(EndangersServer, match=reason):
+                session.delete_database()
+        upgrade(mixed, 3, "forky")
+        session.run("VACUUM")
+        session.delete_database()
+
+
+def test_a_new_database_gets_a_warning_that_names_the_older_member(mixed):
+    done = run(mixed, "second", "CREATE TABLE t (n)", DQSHELL_CREATE="")
+    assert done.stderr == Facts("more than one database", mixed.addresses[2]), done
