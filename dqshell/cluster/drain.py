@@ -7,6 +7,7 @@ one finds the other, and stops.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from time import time
 
@@ -33,8 +34,16 @@ class Drained:
     standing: Standing
 
 
-def drain(admin: Administrator, plan: Plan, node: Member, marker: DrainMarker) -> Drained:
+def drain(
+    admin: Administrator,
+    plan: Plan,
+    node: Member,
+    marker: DrainMarker,
+    gate: Callable[[Administrator, Member], None] | None = None,
+) -> Drained:
     """Carry out a plan of `plan.drain`. A node that has a marker already keeps that one.
+
+    `gate` may raise Refused. It is called after the first look at the cluster that follows the marking.
 
     After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
     `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
@@ -53,6 +62,8 @@ def drain(admin: Administrator, plan: Plan, node: Member, marker: DrainMarker) -
         try:
             _mark(admin, node, marker)
             _check_for_other_drains(admin, plan, node)
+            if gate is not None:
+                gate(admin, node)
         except BaseException:
             take_back()
             raise

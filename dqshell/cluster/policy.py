@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from ..driver import Listener
 from ..driver.routing.cluster_cache import Databases
-from .naming import named_by
+from .naming import SELF, named_by
 from .node import Node, View
 from .quorum import NOT_PREFERRED, Member
 
@@ -73,5 +73,7 @@ class Policy:
         if name not in self._addresses:
             members = [node for node in view.nodes if node.role is not None]
             found = named_by(name, members, view.names, lenient=False)
+            if not found and name.lower() == SELF:
+                found = view.on_this_machine()
             self._addresses[name] = found[0].address if len(found) == 1 else ""
         return self._addresses[name]

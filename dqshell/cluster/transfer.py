@@ -47,7 +47,7 @@ def plan(
     away_from: str | None = None,
     policy: Policy | None = None,
 ) -> TransferPlan:
-    """Choose the new leader: `wanted` (as `View.find` takes it), or else the best voter that answers.
+    """Choose the new leader: `wanted` (as `View.find_abbreviated` takes it), or else the best voter that answers.
 
     `expected`: the node that must lead now. `away_from`: the node that must not lead afterwards; if it does not lead
     now, there is nothing to do. Raises NoLeader, Refused (the node cannot lead, or another leader was expected),
@@ -58,11 +58,11 @@ def plan(
     if leader is None:
         message = "no node leads the cluster, so the leadership cannot be transferred"
         raise view.out_of_reach() or NoLeader(message, view.report())
-    if expected is not None and view.find(expected) is not leader:
-        raise Refused(f"{leader.address} leads, not {view.find(expected).address}")
-    unwanted = leader if away_from is None else view.find(away_from)
+    if expected is not None and view.find_abbreviated(expected) is not leader:
+        raise Refused(f"{leader.address} leads, not {view.find_abbreviated(expected).address}")
+    unwanted = leader if away_from is None else view.find_abbreviated(away_from)
     if wanted is not None:
-        next_leader = view.find(wanted)
+        next_leader = view.find_abbreviated(wanted)
         if away_from is not None and next_leader is unwanted:
             raise InterfaceError(f"{next_leader.address} cannot both take and lose the leadership")
         _check_that_it_can_lead(next_leader, view)

@@ -8,7 +8,7 @@ from time import time
 import click
 
 from ...cluster import drain as draining
-from ...cluster import drains, quorum_check
+from ...cluster import drains, quorum_check, reboot_gate
 from ...cluster import plan as plans
 from ...cluster.administrator import still_present
 from ...cluster.catch_up import about_test_write, why_unsafe
@@ -21,7 +21,7 @@ from ...cluster.rolling.resume import give_up, stopped_at
 from ...cluster.rolling.state import Phase, RunState, is_running
 from ...cluster.undrain import Undrain, wait_until_back
 from ...driver import ROLE_NAMES, SPARE, VOTER
-from ...errors import Error, Refused
+from ...errors import ConfigurationError, Error, Refused
 from ...system.shell_command import shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
@@ -34,10 +34,11 @@ _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=Kind("NODE"))
+@click.option("--strict", is_flag=True, help="exit with 7 unless NODE can go down and all other members are in service")
 @change_options
 @no_proof_option
 @format_option
-def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> None:
+def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool, format: str | None) -> None:
     """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
     its place, if there is one. In LXD, MicroK8s and similar applications, the roles are left to the application.
 
@@ -46,17 +47,27 @@ def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> Non
     exit code is 7. It is skipped with --no-proof, and in a script without --yes; the result then says "not proven".
     With `-f json`, the key "proven" tells whether the node can go down.
 
+    Before an unattended reboot, use --strict. It refuses while any other member is down, drained, offline or
+    evacuated, and if the quorum check is not possible. Of several machines that ask at once, at most one succeeds.
+
     The changes are recorded on this machine, so run `undrain` here, too. Other machines see that NODE is drained until
     it restarts. To restart several nodes, use `rolling-restart`.
 
     Examples:
       dqshell drain 10.0.0.1:9001
       dqshell drain --yes 10.0.0.1:9001 && ssh 10.0.0.1 reboot
+      dqshell drain --strict --yes self && reboot
     """
     operator = call.operator()
+    if strict and operator.force:
+        raise ConfigurationError("--strict and --force exclude each other")
     view, members = operator.members()
     node = member(view, members, wanted)
+    if strict:
+        reboot_gate.check_the_others(operator, node)
     plan = _show_drain(operator, plans.drain(members, node), node, no_proof)
+    if strict and not no_proof:
+        reboot_gate.check_that_it_is_proven(operator, node)
     _warn_of_offline_members(operator, node)
     uncertain = _warn_of_uncertain_voters(operator, plan)
     if operator.dry_run:
@@ -65,7 +76,7 @@ def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> Non
     lowers_tolerance = node.role == VOTER and node.online
     if plan.steps or (lowers_tolerance and operator.console.environment.interactive):
         operator.console.confirm(f"Drain {node.address}")
-    result = draining.drain(operator, plan, node, DrainMarker.new())
+    result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     if format is None:
         operator.console.line(f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}")
         return

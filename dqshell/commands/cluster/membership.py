@@ -277,7 +277,8 @@ def plan(call: Call, *words: str) -> None:
 @dry_run_option
 @connection_options
 def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None) -> None:
-    """Move the leadership to VOTER, which you name by its address, host, name, id or the beginning of its id.
+    """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. A unique beginning
+    of an address or id is enough, unless it is itself an IP address.
 
     Without VOTER, dqshell chooses one. It follows the settings preferred_leaders and never_lead, and otherwise prefers
     a voter that answers quickly and is in another failure domain. If that voter cannot take over, it tries the next
@@ -289,7 +290,7 @@ def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None,
     Examples:
       dqshell transfer
       dqshell transfer --yes 10.0.0.2:9001
-      dqshell transfer --yes --away-from 10.0.0.1:9001
+      dqshell transfer --yes --away-from self
     """
     operator = call.operator()
     console, target = operator.console, operator.target
