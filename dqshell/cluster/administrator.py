@@ -70,7 +70,8 @@ class Administrator:
     def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:
         if member.weight != DRAINED_WEIGHT or member.replaced:
             return member
-        marker = self.marker_of(member) or DrainMarker(DRAINED_WEIGHT)
+        seen = next(node for node in self.view.nodes if node.address == member.address)
+        marker = seen.drain_marker or DrainMarker(DRAINED_WEIGHT)
         # With sudo, several people share one state directory.
         is_ours = not marker.is_rolling and marker.user in ("", this_user())
         return member.changed(marker=marker, drained_here=is_ours and drains.find(member, members) is not None)

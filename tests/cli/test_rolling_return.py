@@ -218,3 +218,9 @@ def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, m
     rows = json.loads(lxd.run("nodes", "-f", "json").stdout)
     assert [row["address"] for row in rows if row["role"] != "voter"] == [node, lxd.cluster.addresses[3]]
     assert ({row["weight"] for row in rows}, list(lxd.home.rglob("drained/*.json"))) == ({0}, [])
+
+
+def test_a_voter_that_must_not_lead_does_not_stop_a_run_if_the_application_has_a_substitute(lxd):
+    assert lxd.run("db.bin", "UPDATE nodes SET state = 2").code == 0
+    done = lxd.roll(*LXD, "-q", lxd.follower)
+    assert (done.code, done.stderr) == (0, Facts("warning", "is evacuated", "not proven")), done

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import socket
 import subprocess
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 
 from ...driver.transport.dial import split_address
@@ -71,13 +69,3 @@ def host_of(address: str) -> str:
         return split_address(address)[0]
     except ConfigurationError:
         return ""
-
-
-def is_on_this_machine(address: str) -> bool:
-    """Whether the node's IP address is one of ours: only to those can a socket be bound. Nothing is sent."""
-    with suppress(OSError, UnicodeError):
-        for family, kind, _, _, endpoint in socket.getaddrinfo(host_of(address), 0, type=socket.SOCK_DGRAM):
-            with suppress(OSError), socket.socket(family, kind) as probe:
-                probe.bind(endpoint)
-                return True
-    return False

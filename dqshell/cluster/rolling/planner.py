@@ -17,7 +17,6 @@ from ..quorum import Member
 from ..quorum_check import QuorumCheckStep
 from ..transfer_guards import must_not_lead_again
 from ..undrain import Undrain
-from .command import is_on_this_machine
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
 from .state import Phase, RunState
 
@@ -65,7 +64,7 @@ class Planner:
         self.absent = {one.address for one in others if not one.online or one.drained}
         online = [one.address for one in members if one.online]
         self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
-        local = [one.address for one in members if is_on_this_machine(one.address)]
+        local = [one.address for one in admin.view.on_this_machine()]
         self.own = local[0] if len(local) == 1 else ""  # several are a sandbox
         admin.policy.awaited -= self.absent
         admin.policy.former_leaders = state.former_leaders  # the same set, so that each transfer adds to the state

@@ -17,7 +17,7 @@ from ..drain import drain
 from ..drain_marker import DrainMarker
 from ..plan import AssignStep, Members, Plan
 from ..quorum import Member
-from ..quorum_check import QuorumCheckStep
+from ..quorum_check import QuorumCheckStep, is_needed, why_impossible
 from ..undrain import Undrain
 from .command import may_have_worked
 from .options import Options
@@ -79,6 +79,11 @@ class RollingRestart:
         if not node.drained:
             self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")
+        if self.options.checks and is_needed(plan, node) and not _has_check(plan):
+            self._admin.listener.warning(
+                f"no quorum check ({why_impossible(plan.before, node)}), so it is not proven that the others can "
+                f"commit without {node.address}"
+            )
         try:
             turn = self._drain(node, plan, report)
         except (Refused, PartlyDone) as error:
@@ -196,8 +201,7 @@ class RollingRestart:
         A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes.
         """
         changes_roles = any(isinstance(step, AssignStep) for step in plan.steps)
-        has_check = any(isinstance(step, QuorumCheckStep) for step in plan.steps)
-        if not changes_roles or has_check or self._replans >= _REPLANS:
+        if not changes_roles or _has_check(plan) or self._replans >= _REPLANS:
             return False
         sleep(_REBALANCE)
         view = self._admin.survey()
@@ -265,3 +269,7 @@ class RollingRestart:
         _log.info("%s: %s", report.node.address, what)
         place = list(self.reports).index(report.node.address) + 1
         self._admin.listener.notice(f"[{place}/{len(self.reports)}] {report.name or report.node.address}: {what}")
+
+
+def _has_check(plan: Plan) -> bool:
+    return any(isinstance(step, QuorumCheckStep) for step in plan.steps)

@@ -29,7 +29,7 @@ from ...errors import Refused
 from ...wording import joined
 from .. import plan as plans
 from .. import quorum_check
-from ..choice import best_leader, leader_class, possible_leaders
+from ..choice import best_leader, leader_class, possible_leaders, substitute
 from ..plan import Members, Plan, TransferStep
 from ..policy import FORMER_LEADER
 from ..quorum import Member, Standing
@@ -96,6 +96,8 @@ def plan_drain(
     # so none has a dead connection to it, on which its vote would be lost.
     untouched = [one.address for one in possible_leaders(members) if one.address not in (*restarted, *order)]
     checked = quorum_check.with_check(plan, node, earlier=heard, order=[*restarted, *untouched, *reversed(order)])
+    if checked is None and node.is_managed and substitute(members, node) is not None:
+        return plan  # the application can give the vote to another member, as it does without us
     if checked is None:
         raise Refused(
             f"not done: cannot check that the other voters can commit without {node.address}: "
