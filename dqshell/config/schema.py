@@ -248,8 +248,8 @@ CLUSTER = _table(
     Key(
         "idle_timeout",
         SECONDS,
-        "seconds after which a transaction without a statement is rolled back; 0 for never. By default 30, and only "
-        "if it has just read, on dqlite 1.18.2 and later",
+        "seconds after which a transaction without a statement or a fetch is rolled back; 0 for never. By default, "
+        "only a reader is, on dqlite 1.18.2 and later: after 30 s at the prompt, and elsewhere if others write much",
     ),
     Key("preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"),
     Key("never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"),

@@ -67,7 +67,7 @@ class Filling:
                 self._session.run(insert, row)
 
         while batch := list(islice(rows, _WIDE_ROWS)):
-            if self._session.transaction.is_open:
+            if self._session.transaction.in_progress:
                 send(batch)
                 continue
             try:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 from ..driver import Result, Session, Value
+from ..driver.sessions.atomic import Atomic
 from ..driver.sessions.schema_changes import keeping_copies_safe
 from ..driver.sessions.transaction import Transaction
 from ..errors import ReadCutOff, TransactionLost
@@ -40,35 +42,36 @@ class RestoringSession:
         return self._session.transaction
 
     def run(self, sql: str | Statement, params: Sequence[Value] = (), **options: Any) -> Result:
-        if sql != "BEGIN IMMEDIATE":
-            return self._session.run(sql, params, **options)
+        return self._session.run(sql, params, **options)
+
+    @contextmanager
+    def atomic(self, **options: Any) -> Iterator[Atomic]:
+        """As Session.atomic, on a connection that has the settings."""
         while True:
             for setting in self._settings:
                 try:
                     self._session.run(setting)
                 except ReadCutOff:
                     self._session.run(setting)  # for the next leader
-            result = self._session.run("BEGIN IMMEDIATE")
-            if not self.value("PRAGMA foreign_keys"):
-                return result
-            self._session.run("ROLLBACK")  # it was begun on a new connection
+            with self._session.atomic(**options) as block:
+                if not self.value("PRAGMA foreign_keys"):
+                    yield block
+                    return
+                block.discard()  # it was begun on a new connection
 
     def commit(self, work: Callable[[], None], again: bool) -> None:
         """Do the work in a transaction. If that is certainly lost, repeat it if `again` allows it."""
         while True:
             try:
-                self.run("BEGIN IMMEDIATE")
-                with keeping_copies_safe(self._session):
-                    work()
-                self.progress("waiting for a majority to confirm it")
-                self.run("COMMIT")
+                with self.atomic(write=True):
+                    with keeping_copies_safe(self._session):
+                        work()
+                    self.progress("waiting for a majority to confirm it")
             except TransactionLost as error:
                 if not again:
                     raise
                 again = False
                 _log.info("a transaction of the restore was lost, and is repeated")
-                if self.transaction.is_lost:
-                    self.run("ROLLBACK")
                 self.progress(f"starting the transaction again: {error.message}")
             else:
                 return

@@ -101,7 +101,7 @@ class Busy(OperationalError):
             "Another connection has an open transaction. To wait longer for it, use "
             f"`{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`. "
             f"If its client is gone, `{command('dqshell', 'transfer')}` ends it. "
-            "On dqlite 1.18.2 and later, restart the former leader afterwards."
+            "On dqlite 1.18.2 and later, restart the former leader afterwards. With one voter, only a restart ends it."
         )
     )
 

@@ -16,7 +16,6 @@ from ..errors import InterfaceError, ProgrammingError
 from ..output.console import Console, safe
 from ..render.literals import Insert
 from ..render.settings import Settings
-from ..sql.reading import one_moment
 from ..sql.schema import closed, schema_of
 from ..sqltext.definition import Definition
 from ..sqltext.quoting import quoted, text_literal
@@ -68,7 +67,7 @@ class SqlDump:
             with frozen:
                 self._write_all(self._planned, frozen)
         else:
-            with one_moment(self._session):
+            with self._session.atomic(write=False):
                 self._write_all(self._parts(), None)
 
     def _plan(self) -> list[SnapshotQuery]:

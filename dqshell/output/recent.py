@@ -63,7 +63,8 @@ class Recent:
     def add(self, done: RecentStatement, transaction: Transaction) -> None:
         """Add a finished statement. `transaction`: its state now."""
         if not transaction.is_open:
-            done.outcome = done.outcome or Outcome.APPLIED
+            # The transaction may have been lost while the rows of this statement were shown.
+            done.outcome = done.outcome or (Outcome.NOT_APPLIED if transaction.is_lost else Outcome.APPLIED)
             if self._undecided:
                 # Only a COMMIT or RELEASE can have applied the transaction. Any other end has rolled it back.
                 self._settle(done.outcome if done.statement.control in (COMMIT, RELEASE) else Outcome.NOT_APPLIED)

@@ -169,7 +169,7 @@ class Prompt:
         if choice == b"c":
             self._run("COMMIT;")
             transaction = interpreter.session.transaction
-            if not (transaction.is_open or transaction.is_lost or self._is_outcome_unknown):
+            if not (transaction.in_progress or self._is_outcome_unknown):
                 return True
         interpreter.left_with = None  # the exit code given to .exit
         return False

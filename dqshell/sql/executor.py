@@ -188,7 +188,9 @@ class Executor:
         """Add the statement's outcome to an error that came while its result was shown. A write has run by then."""
         if not statement.lasts:
             return error
-        if self.session.transaction.is_open:
+        if self.session.transaction.is_lost:
+            return error.amended(Effect.TRANSACTION_LOST)
+        if self.session.transaction.in_progress:
             # At the prompt, the transaction goes on. A script is resumed at its beginning.
             return error.amended(Effect.IN_OPEN_TRANSACTION, stays=not self._in_script)
         return error.amended(Effect.APPLIED, stays=True, statement=statement.sql)
@@ -202,7 +204,7 @@ class Executor:
         if self._batches is not None:
             self._batches.ran(statement, self.session)
         self.options.after(self._console, done)
-        self._console.summary(done, self.session.transaction.is_open)
+        self._console.summary(done, self.session.transaction.in_progress)
         if statement.verb == "VACUUM" or (statement.pragma is not None and statement.pragma[0] == "auto_vacuum"):
             from .shrunk import warn_of_copies
 

@@ -42,8 +42,7 @@ class OneTransaction:
 
     @property
     def is_committed(self) -> bool:
-        transaction = self._session().transaction
-        return self._has_tried_commit and not (transaction.is_open or transaction.is_lost)
+        return self._has_tried_commit and not self._session().transaction.in_progress
 
     def begin(self) -> None:
         """Begin the transaction for something that is not run by `run`."""
@@ -54,6 +53,9 @@ class OneTransaction:
         if not self._begun:
             self.run(Statement("BEGIN IMMEDIATE"), ())
             self._begun = True
+        elif not self._session().transaction.in_progress:  # after OR ROLLBACK, `.bail off` lets the input go on
+            self._kept = None
+            self._session().transaction.was_undone("an earlier statement has failed")
 
     def skips(self, statement: Statement) -> bool:
         """Whether to skip the statement. Raises InterfaceError for a ROLLBACK."""

@@ -12,7 +12,6 @@ from ..driver import Session
 from ..errors import InterfaceError, ProgrammingError
 from ..sqltext.quoting import fold, quoted, text_literal
 from ..sqltext.schema import ForeignKey, Table
-from .reading import one_moment
 from .schema import schema_of
 
 _AT_ONCE = 400  # rows whose references are looked for in one query
@@ -38,7 +37,7 @@ def references(session: Session, table: str, key: Sequence[str]) -> list[Referri
 
     References to a referring row are followed, too, unless that row would outlive a DELETE. Raises Error.
     """
-    with one_moment(session):
+    with session.atomic(write=False):
         return _Search(session).run(table, key)
 
 

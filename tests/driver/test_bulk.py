@@ -12,7 +12,6 @@ from dqshell.driver.bulk.batch import Rejected, most_rows
 from dqshell.driver.bulk.insert import CAREFUL_ROWS, Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
-    Abandoned,
     Busy,
     Error,
     IntegrityError,
@@ -316,20 +315,6 @@ def test_a_batch_whose_connection_is_lost_is_sent_again(cluster: Sandbox, databa
         assert content(session, "SELECT count(*), sum(a) FROM t") == [(1000, 999 * 500)]
 
 
-class Told:
-    """A marker that has been told what to say."""
-
-    def __init__(self, applied: bool) -> None:
-        self.applied = applied
-        self.advanced = 0
-
-    def advance(self) -> None:
-        self.advanced += 1
-
-    def was_applied(self) -> bool:
-        return self.applied
-
-
 def lose_the_answer_to_commit(
     session: Session, monkeypatch: pytest.MonkeyPatch, reach: bool, kind: type[OutcomeUnknown] = LeadershipLost
 ) -> None:
@@ -346,29 +331,7 @@ def lose_the_answer_to_commit(
     monkeypatch.setattr(session, "run", losing)
 
 
-@pytest.mark.parametrize("applied", [True, False])
-def test_a_commit_without_an_answer_is_settled_by_the_marker(
-    applied: bool, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    lose_the_answer_to_commit(session, monkeypatch, reach=applied)
-    marker = Told(applied)
-    bulk = Bulk(session, "t", width=2, marker=marker)
-    bulk.add((1, "x"))
-    bulk.flush()
-    assert (bulk.applied, marker.advanced) == (1, 1 if applied else 2)
-    assert content(session) == [(1, "x")]
-
-
-def test_who_has_given_up_does_not_wait_for_the_marker(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    lose_the_answer_to_commit(session, monkeypatch, reach=False, kind=Abandoned)
-    bulk = Bulk(session, "t", width=2, marker=Told(applied=False))
-    bulk.add((1, "x"))
-    with pytest.raises(Abandoned):
-        bulk.flush()
-    assert content(session) == []
-
-
-def test_without_a_marker_it_stays_unknown_and_is_not_repeated(
+def test_without_a_token_it_stays_unknown_and_is_not_repeated(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lose_the_answer_to_commit(session, monkeypatch, reach=True)

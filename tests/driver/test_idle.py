@@ -10,7 +10,7 @@ import pytest
 from dqshell import driver
 from dqshell.driver import Limits, Session
 from dqshell.driver.sessions import idle_timeout
-from dqshell.errors import BusySnapshot, TransactionLost
+from dqshell.errors import BusySnapshot, ProgrammingError, TransactionLost
 from tests.aftermath.check import write_pages
 from tests.facts import Facts
 
@@ -122,9 +122,9 @@ def test_the_limit_is_a_setting_of_connect(other: Session) -> None:
 
 
 @pytest.mark.servers(since="1.18.2")
-@pytest.mark.parametrize("has_failed_to_write", [False, True])
-def test_a_forgotten_connection_with_unread_rows_ends_no_node(
-    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, has_failed_to_write: bool
+@pytest.mark.parametrize("then", ["DELETE FROM t", "SELEC 1"])
+def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
+    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, then: str
 ) -> None:
     monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", SOON)
     cluster, notices = fresh_cluster(1), Notices()
@@ -133,12 +133,12 @@ def test_a_forgotten_connection_with_unread_rows_ends_no_node(
         numbers = "WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 3000)"
         other.run(f"{numbers} INSERT INTO t SELECT n, zeroblob(3000) FROM c")
         with Session(cluster.addresses, "d", listener=notices) as session:
+            session.keeper.idle.is_attended = True
             session.run("BEGIN")
             session.run("SELECT count(*) FROM t")
             other.run("DELETE FROM t WHERE n = 1")
-            if has_failed_to_write:
-                with pytest.raises(BusySnapshot):
-                    session.run("DELETE FROM t")
+            with pytest.raises((BusySnapshot, ProgrammingError)):
+                session.run(then)
             result = session.run("SELECT n, b FROM t")
             wait_for_rollback(notices)
             write_pages(cluster, "d")

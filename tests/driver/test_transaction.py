@@ -165,6 +165,7 @@ def test_an_open_transaction_is_lost_with_its_connection_until_somebody_takes_no
     assert state(transaction) is TransactionState.LOST
     transaction.disconnected()
     assert state(transaction) is TransactionState.LOST
+    transaction.connected()
     transaction.ended()
     assert state(transaction) is TransactionState.IDLE
 
@@ -172,7 +173,7 @@ def test_an_open_transaction_is_lost_with_its_connection_until_somebody_takes_no
 def test_a_lost_transaction_that_is_given_up_without_a_connection_leaves_none() -> None:
     transaction = opened("BEGIN")
     transaction.disconnected()
-    transaction.ended(connected=False)
+    transaction.ended()
     assert state(transaction) is TransactionState.DISCONNECTED
     transaction.connected()
     assert state(transaction) is TransactionState.IDLE

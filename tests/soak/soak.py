@@ -5,7 +5,7 @@
 All run dqshell, which is interrupted now and then. In the end, what it claimed is held against the tables and the
 members. It prints what was tried and how often each outcome came, and exits with 1 if one claim was a lie. The same
 seed makes the same decisions, though not at the same moments. With --partitions, the network is broken
-instead (partitions.py).
+instead (partitions.py). Otherwise all_or_nothing.py follows, for half as long again.
 """
 
 from __future__ import annotations
@@ -15,11 +15,16 @@ import sys
 import threading
 import time
 import traceback
+import warnings
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
+import hypothesis
+from hypothesis.stateful import run_state_machine_as_test
+
+from dqshell.system import interrupts
 from tests.conftest import UNHURRIED_MS, running_sandbox, server_version
 from tests.driver.workload import SessionWriter, ShellWriter, Writer
 from tests.partitions.switch import obstacle
@@ -27,6 +32,8 @@ from tests.partitions.switch import obstacle
 from . import partitions
 from .actors import Copier, Operator, Reader
 from .actors import Writer as ProgramWriter
+from .all_or_nothing import STEPS, AllOrNothing
+from .worlds import RealWorld
 from .bare import ClusterLost, rows
 from .claims import Claims, Write
 from .tables import create_tables
@@ -108,6 +115,25 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
     return claims
 
 
+def transactions(seconds: float, seed: int, claims: Claims) -> None:
+    """Run the machine of all_or_nothing.py on real nodes. They never repeat a run exactly, so none is shrunk."""
+    interrupts.listen()
+    warnings.filterwarnings("ignore", ".*foreign_keys")
+    options = hypothesis.settings(max_examples=5, stateful_step_count=30, phases=[hypothesis.Phase.generate])
+    end = time.monotonic() + seconds
+    with running_sandbox(3, UNHURRIED_MS) as cluster:
+        while time.monotonic() < end:
+            seed += 1
+            machine = hypothesis.seed(seed)(lambda: AllOrNothing(RealWorld(cluster)))
+            try:
+                run_state_machine_as_test(machine, settings=options)
+            except Exception:
+                claims.lie("a transaction was not all or nothing, as reported", traceback.format_exc())
+                break
+    for outcome, times in STEPS.items():
+        claims.counts["transactions", outcome] = times
+
+
 def main(minutes: str = "10", seed: str = "", *, has_partitions: bool = False) -> int:
     if has_partitions and (reason := obstacle()):
         print(f"cannot run with --partitions: {reason}", file=sys.stderr)
@@ -121,6 +147,7 @@ def main(minutes: str = "10", seed: str = "", *, has_partitions: bool = False) -
     else:
         with running_sandbox(3, UNHURRIED_MS, spares=2) as cluster:
             claims = run(cluster, float(minutes) * 60, number)
+        transactions(float(minutes) * 30, number, claims)
     for (what, outcome), times in sorted(claims.counts.items()):
         print(f"{what:20} {outcome:40} {times:6}")
     print(f"{len(claims.lies)} lies in {time.monotonic() - begun:.0f} s (seed {number})")

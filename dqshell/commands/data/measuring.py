@@ -17,7 +17,6 @@ from ...datadir.unknown_schema import skip_unknown
 from ...driver import Session
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
-from ...sql.reading import one_moment
 from ...sql.sizes import Sizes, can_measure, measure, plan, sizes_from
 from ...system.atomic_file import scratch_directory
 from ...wording import readable_size
@@ -40,7 +39,7 @@ def show_size(session: Session, console: Console) -> None:
         with frozen:
             sizes = sizes_from([frozen.run(sql).fetchall() for sql in frozen.queries])
     else:
-        with one_moment(session):
+        with session.atomic(write=False):
             sizes = measure(ask)
     console.progress("")
     _show_sizes(console, sizes)

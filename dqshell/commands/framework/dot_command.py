@@ -165,7 +165,7 @@ def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any
 
 def check_free(shell: Shell) -> None:
     """Raise Refused inside a transaction."""
-    if shell.session.transaction.is_open or shell.session.transaction.is_lost:
+    if shell.session.transaction.in_progress:
         raise Refused("not inside a transaction", advice="COMMIT or ROLLBACK first.")
 
 

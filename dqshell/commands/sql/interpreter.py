@@ -7,6 +7,7 @@ from copy import copy
 from typing import TYPE_CHECKING, BinaryIO
 
 from ...driver import Session, Value
+from ...driver.sessions.transaction import Stage
 from ...errors import (
     Cancelled,
     Effect,
@@ -16,6 +17,7 @@ from ...errors import (
     Interrupted,
     Outcome,
     ProgrammingError,
+    interrupted,
     interrupted_behind,
 )
 from ...output.console import Console, SeenEnough
@@ -130,6 +132,7 @@ class Interpreter:
         elif temporary.are_there:
             temporary.disconnected()
             self.console.notice(f"lost with the last connection: {temporary.lost}")
+        session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
         self.session.close()
         self._executor.session = session
         GIVEN.values["opened"] = session.database
@@ -273,7 +276,7 @@ class Interpreter:
         position.number += 1
         position.if_interrupted = self._executor.ran = None
         self._had_unconfirmed_reads = self.session.reads.is_open
-        if not (transaction.is_open or transaction.is_lost):
+        if not transaction.in_progress:
             position.began = position.number
         is_one_of_many = self._in_script and (position.number > 1 or has_more)
         position.place = Place(file, item.line, position.number, is_one_of_many)
@@ -397,7 +400,9 @@ class Interpreter:
             return interrupted_behind(COMMIT)
         ran = self._executor.ran
         if ran is not None and ran.lasts:
-            if self.session.transaction.is_open:
+            if self.session.transaction.is_lost:
+                return interrupted(self.session.transaction.loss)
+            if self.session.transaction.in_progress:
                 return Interrupted(f"interrupted after {ran.verb}, which is part of the open transaction")
             return interrupted_behind(ran.sql)
         return Interrupted("interrupted")
@@ -473,10 +478,14 @@ class Interpreter:
                 self._report_failure(error, transaction.failed_at)
 
     def _sum_up(self) -> None:
-        if self.session.transaction.is_open and self.failures.has_stopped:
+        transaction = self.session.transaction
+        # A script may end before any statement has met the loss of its transaction.
+        is_unreported = transaction.stage is Stage.EXPIRED or (self._in_script and not self.failures.count)
+        is_left = transaction.is_open or (transaction.is_lost and is_unreported)
+        if is_left and self.failures.has_stopped:
             message = "the open transaction is rolled back: none of its statements was applied"
             self.console.tell("notice", message, shown=True)  # even with --quiet
-        elif self.session.transaction.is_open:
+        elif is_left:
             self.failures.report(Error("the input ended inside a transaction, which is rolled back: not applied"))
         if self._in_script and self.options.keeps_going and self.failures.count > 1:
             self.console.notice(

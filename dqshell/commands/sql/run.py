@@ -288,6 +288,7 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
             raise ConfigurationError("--transaction is only for scripts")
         if values["resume_from"] != 1:
             raise ConfigurationError("--resume-from is only for scripts")
+        interpreter.session.keeper.idle.is_attended = True
         try:
             call.prompt.run(interpreter)
         except Cancelled:

@@ -9,10 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from itertools import chain
-from typing import Protocol
 
 from ...errors import (
-    Abandoned,
     Effect,
     Error,
     IntegrityError,
@@ -23,7 +21,6 @@ from ...errors import (
     ReadCutOff,
     TransactionLost,
 )
-from ...sqltext.statement import COMMIT
 from ...system.interrupts import sleep
 from ...system.log import Logger
 from ..node.signals import without_statement
@@ -32,16 +29,6 @@ from .batch import BadRow, Batch, InsertStatement, Rejected, Row
 from .pack import Pack, size_of
 
 _log = Logger(__name__)
-
-
-class Marker(Protocol):
-    """Commits with a batch, and can tell afterwards whether the batch was applied."""
-
-    def advance(self) -> None:
-        """Called inside the transaction, before its COMMIT."""
-
-    def was_applied(self) -> bool:
-        """Whether the transaction was applied, if its COMMIT had no answer. If not, it never will be."""
 
 
 ROWS, SIZE = 10_000, 1 << 20  # limits of a batch, far below the size at which old servers lose the leadership
@@ -61,8 +48,8 @@ class Bulk:
 
     `rows` and `size` (in bytes) limit a batch. A batch with bad rows is applied in several transactions. `reject` is
     called for each row that cannot be inserted, after its transaction is applied. Without `reject`, the first such row
-    raises an error: the rows before it are applied, the rows after it are not. `marker` finds out whether a COMMIT
-    without an answer was applied; without it, a missing answer is an error.
+    raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an
+    error, unless the session has commit tokens.
 
     Counters:
 
@@ -90,7 +77,6 @@ class Bulk:
         rows: int = ROWS,
         size: int = SIZE,
         reject: Callable[[Rejected], object] | None = None,
-        marker: Marker | None = None,
         careless: bool = False,
         is_view: bool = False,
         meanwhile: Callable[[], bool] | None = None,
@@ -108,7 +94,6 @@ class Bulk:
         self._most_rows = max(rows, 1)
         self._most_bytes = size
         self._reject = reject
-        self._marker = marker
         self._packs: list[Pack] = []
         self._rows: list[Row] = []  # that are not in a pack yet
         self._origins: list[object] = []
@@ -167,8 +152,7 @@ class Bulk:
         if not packs:
             return
         _log.debug("inserting a batch of %d rows", sum(pack.count for pack in packs))
-        is_part_of_more = self._session.transaction.is_open
-        if is_part_of_more:
+        if self._session.transaction.in_progress:
             batch = self._batch(packs)
             try:
                 batch.insert(careful=not self._careless)
@@ -265,37 +249,11 @@ class Bulk:
                 sleep(0.02 * attempts)
 
     def _attempt(self, batch: Batch, careful: bool) -> None:
-        session = self._session
         try:
-            session.run("BEGIN IMMEDIATE")
-            batch.insert(careful)
-            if self._marker is not None:
-                self._marker.advance()
-            if batch.sent:
-                try:
-                    session.run(COMMIT, meanwhile=self._meanwhile)
-                except IntegrityError as error:
-                    raise BadRow(error) from None
-            self._account_for(batch)
-        except OutcomeUnknown as error:
-            if self._marker is None or isinstance(error, Abandoned):  # after an interrupt, do not wait again
-                raise
-            was_applied = self._marker.was_applied()
-            _log.info("the COMMIT of a batch had no answer; was it applied, by its marker: %s", was_applied)
-            if not was_applied:
-                raise TransactionLost(error.message, code=error.code, node=error.node) from None
-            self._account_for(batch)
-        finally:
-            if session.transaction.is_open or session.transaction.is_lost:
-                _roll_back(session)
-
-
-def _roll_back(session: Session) -> None:
-    try:
-        session.run("ROLLBACK")
-    except Interrupted as error:
-        if session.transaction.is_open or session.transaction.is_lost:
-            _roll_back(session)
-        raise without_statement(error) from None  # the batch is not applied, whether or not the ROLLBACK worked
-    except Error:
-        pass  # it ended with the connection
+            with self._session.atomic(write=True, meanwhile=self._meanwhile) as block:
+                batch.insert(careful)
+                if not batch.sent:
+                    block.discard()
+        except IntegrityError as error:  # of the COMMIT
+            raise BadRow(error) from None
+        self._account_for(batch)

@@ -10,7 +10,7 @@ A node sends one result at a time. So before the next statement, the unread rows
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from itertools import islice
 from operator import length_hint
 from os import getpid
@@ -30,6 +30,7 @@ from ..routing.reply import Result
 from ..sessions.foreign_keys import ignored_pragma, turns_on
 from ..sessions.ignored_pragmas import without_effect
 from ..sessions.session import Session
+from ..sessions.transaction import Stage
 from .adapting import sql_parameters
 from .executemany import ManyRows, after_changes
 from .fetching import Unfetched, row_maker
@@ -131,7 +132,7 @@ class Connection:
     @property
     def in_transaction(self) -> bool:
         """Whether a transaction is open, or was lost and not rolled back yet."""
-        return self.session.transaction.is_open or self.session.transaction.is_lost
+        return self.session.transaction.in_progress
 
     @property
     def has_returning(self) -> bool:
@@ -182,7 +183,7 @@ class Connection:
             self.session.check()
             # A transaction that has only read has nothing to lose, so the child need not roll it back.
             if self.has_only_read and self.session.transaction.is_inherited:
-                self.session.transaction.ended(connected=False)
+                self.session.transaction.ended()
 
     def _receive(self) -> None:
         arriving, self._arriving = self._arriving, None
@@ -200,7 +201,8 @@ class Connection:
             self._many.flush()
         self._foreign_keys.before(statement)
         transaction = self.session.transaction
-        if transaction.is_open or (transaction.is_lost and not transaction.unbegun):
+        # After a failed BEGIN, the program may just try its statement again, as in sqlite3.
+        if transaction.stage not in (Stage.NONE, Stage.UNBEGUN):
             if not statement.reads and self.has_only_read:  # a setting of the connection leaves nothing to commit
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
@@ -274,24 +276,14 @@ class Connection:
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
-        session = self.session
-        with self.prepared(work.statement):
-            is_part = session.transaction.is_open
-            if is_part:
-                session.run("SAVEPOINT dqshell_rows")
+        with self.prepared(work.statement), self.session.atomic(write=True) if self.in_transaction else nullcontext():
             outer, self._many = self._many, work
             try:
                 work.run(rows)
-            except BaseException:
-                if is_part and session.transaction.is_open:
-                    self._receive()
-                    session.run("ROLLBACK TO dqshell_rows")
-                raise
             finally:
                 self._many = outer
-                if is_part and session.transaction.is_open:
+                if self.in_transaction:
                     self._receive()
-                    session.run("RELEASE dqshell_rows")
 
 
 def _statement(sql: object) -> Statement:
@@ -395,6 +387,7 @@ class Cursor:
             raise Closed("the cursor is closed")
         if self._rows is None:
             raise ProgrammingError("there are no rows to fetch: the last statement returned none")
+        self.connection.session.keeper.idle.has_fetched = True
         make = row_maker(self)
         if make is None:
             return self._rows.left

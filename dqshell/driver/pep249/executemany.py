@@ -7,7 +7,17 @@ from contextlib import suppress
 from itertools import chain, islice
 from typing import Any
 
-from ...errors import Effect, Error, LocalProtocolError, NotApplied, Outcome, Partial, PartlyDone, ProgrammingError
+from ...errors import (
+    Effect,
+    Error,
+    LocalProtocolError,
+    NotApplied,
+    OperationalError,
+    Outcome,
+    Partial,
+    PartlyDone,
+    ProgrammingError,
+)
 from ...sqltext.counters import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement
@@ -20,6 +30,7 @@ from ..bulk.insert import Bulk
 from ..bulk.pack import Pack
 from ..sessions.binding import bound
 from ..sessions.session import Session
+from ..sessions.transaction import Lock
 from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 
 _SUBQUERY = frozenset(("SELECT", "IN"))  # a statement evaluates it only once, for all its rows
@@ -44,6 +55,7 @@ class ManyRows:
         self.statement = statement
         self._session = session
         self._receive = receive
+        self._is_part = False  # of a transaction
         self._changed_singly = 0  # rows of the table that single statements changed
         self._bulk: Bulk | None = None
         self._width = 0  # values in a row
@@ -57,7 +69,7 @@ class ManyRows:
 
     def run(self, rows: Iterable[Any]) -> None:
         """Run the statement for all rows. Raises Error, and whatever the iterator raises."""
-        is_part = self._session.transaction.is_open
+        is_part = self._is_part = self._session.transaction.in_progress
         try:
             try:
                 self._run(rows, is_part)
@@ -79,7 +91,7 @@ class ManyRows:
         if insert is None or insert.width > MAX_PARAMS:
             self._one_by_one(left)
             return
-        if is_part and not self._session.transaction.blocks_others:
+        if is_part and self._session.transaction.lock is not Lock.WRITE:
             self._one_by_one(islice(left, 1))  # a transaction that reads first may be unable to write
         self._receive()
         self._width = insert.width
@@ -94,8 +106,15 @@ class ManyRows:
     def _one_by_one(self, rows: Iterator[Any]) -> None:
         for row in rows:
             values = sql_parameters(self.statement.sql, row)
+            self._check_transaction()
             self._receive()
             self._changed_singly += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
+
+    def _check_transaction(self) -> None:
+        """The iterator may have caught the error of an OR ROLLBACK. The other rows must not be applied on their own."""
+        if self._is_part and not self._session.transaction.in_progress:
+            error = OperationalError("a statement has failed while executemany was running")
+            raise error.amended(Effect.TRANSACTION_ROLLED_BACK)
 
     def _may_join(self, insert: ParameterRow) -> bool:
         """Whether one INSERT of several rows certainly does the same as one for each of them."""
@@ -148,6 +167,7 @@ class ManyRows:
     def _send(self, is_all: bool = False) -> None:
         if self._failure is not None:
             raise self._failure
+        self._check_transaction()
         if self._bulk is None:
             return
         try:

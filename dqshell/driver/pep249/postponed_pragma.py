@@ -32,7 +32,7 @@ class PostponedPragma:
         transaction = self._session.transaction
         if self.value is None or transaction.is_lost:
             return
-        if not transaction.is_open:
+        if not transaction.in_progress:
             self._apply()
         elif statement.control == BEGIN or statement.verb == "VACUUM":  # the program expects no transaction here
             self._session.run(COMMIT)
@@ -52,15 +52,15 @@ class PostponedPragma:
             return
         _log.debug("replacing the transaction, which has only read, to set PRAGMA foreign_keys")
         seen = self._snapshot()
-        session.run(COMMIT)
         is_same = False
         try:
+            session.run(COMMIT)
             self._apply()
             session.run(BEGIN)
             is_same = self._snapshot() == seen
         finally:
             if not is_same:  # nothing more must run until the program has rolled back
-                if session.transaction.is_open:
+                if session.transaction.in_progress:
                     session.run(ROLLBACK)
                 session.transaction.was_undone("what it had read may be out of date")
         if not is_same:

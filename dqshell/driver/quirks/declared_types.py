@@ -125,7 +125,7 @@ class DeclaredTypes:
         elif statement.control in (BEGIN, SAVEPOINT) and not is_open:
             self._prepare_transaction(connection, statement)
         elif statement.control == ROLLBACK_TO:
-            self._rolled_back()
+            self.rolled_back()
         elif not (statement.reads or statement.control):
             self._prepare_change(connection, statement, is_open)
         return behind
@@ -288,8 +288,8 @@ class DeclaredTypes:
         self._forget()
         self._may_be_undone = is_open
 
-    def _rolled_back(self) -> None:
-        """The transaction returns to a savepoint."""
+    def rolled_back(self) -> None:
+        """The transaction returns to a savepoint, or to its beginning."""
         if self._triggers is not None:
             self._triggers.rolled_back()
         if self._may_be_undone:

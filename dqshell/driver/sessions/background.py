@@ -142,8 +142,7 @@ class Keeper:
     def restart_clock(self) -> None:
         """Watch what is open now. Call it after each statement, and after a change of the limits."""
         self._ran, self._is_stuck = monotonic(), False
-        self.idle.restart_clock()
-        if self._has_unread_results or self.idle.limit is not None:
+        if self.idle.restart_clock() or self._has_unread_results:
             _watcher.add(self, is_reading=self._has_unread_results)
 
     @property
@@ -159,6 +158,7 @@ class Keeper:
 
     def look(self) -> None:
         """Start the work that is due, or stop being watched if there will be none. The watcher calls this."""
+        self.idle.watch_others()
         if self._is_working or not self._lock.acquire(timeout=_PAUSE):
             return
         try:
@@ -167,8 +167,10 @@ class Keeper:
             else:
                 is_due = self.idle.is_due()
             _watcher.remove(self)
-            if self.idle.limit is not None or (self._has_unread_results and not self._is_stuck):
+            if self.idle.is_at_stake or (self._has_unread_results and not self._is_stuck):
                 _watcher.add(self, is_reading=self._has_unread_results and not self._is_stuck)
+            else:
+                self.idle.watch_others()  # the transaction may have ended since the call above
             if is_due:
                 start_thread(self._work, ())
                 self._is_working = True

@@ -1,17 +1,20 @@
-"""End a transaction in which nothing has happened for too long.
+"""End a transaction that is left open for too long. The first line that fits decides when:
 
-One that has written is rolled back, as in PostgreSQL, but only if the user has set a limit. It keeps other writers out,
-so it does no harm to the node.
+    the user has set a limit                  after that time without a statement or a fetch, as in PostgreSQL
+    it has the write lock                     never: it keeps other writers out, so it does no harm to the node
+    the server survives readers               never (see releases.DIES_OF_READERS)
+    it has only read, at the prompt           after USUAL_LIMIT
+    others write much (see other_writers.py)  as soon as the program pauses
+    others write steadily                     after USUAL_LIMIT without a statement
 
-One that has only read can make the node crash (releases.DIES_OF_READERS), so there it has a limit by default. It gives
-up its snapshot: it is rolled back, and begun again without reading. PRAGMA data_version then tells the next statement
-whether anybody has written since the snapshot was taken. If not, the new snapshot equals the old one, and the program
-notices nothing. Otherwise the transaction is lost, so it never sees two different states.
+A transaction that has only read just gives up its snapshot: it is rolled back, and begun again without reading. PRAGMA
+data_version then tells the next statement whether anybody has written since the snapshot was taken. If not, the new
+snapshot equals the old one, and the program notices nothing. Otherwise the transaction is lost, so it never sees two
+different states.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
 from time import monotonic
 
 from ...errors import BusySnapshot, DatabaseError
@@ -19,94 +22,167 @@ from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Stateme
 from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
+from .other_writers import OtherWriters
 from .state import State
+from .transaction import Lock
 
 _log = Logger(__name__)
 
 USUAL_LIMIT = 30.0  # seconds
+# Seconds that count as a pause, and the age from which other writers are watched. That must begin early: once they have
+# written too much, it would be our own second connection that ends the node.
+_SHORT = 0.25
 
 _VERSION = "PRAGMA data_version"
 _NEEDS_NO_SNAPSHOT = (COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO)
 
 
 class IdleTransaction:
-    """Applies the limit to the transaction of the session with this `state`."""
+    """Applies these rules to the transaction of the session with this `state`.
+
+    is_attended  a person types the statements, and sees the listener's warnings
+    has_fetched  set it when the program takes rows; that is cheaper than to read the clock for each
+    """
 
     def __init__(self, state: State) -> None:
+        self.is_attended = False
+        self.has_fetched = False
         self._state = state
-        self._since = 0.0  # when the last statement was answered
+        self._ran = 0.0  # when the last statement was answered
+        self._active = 0.0  # the same, or when rows were last fetched
         self._is_warned = False
+        self._others: OtherWriters | None = None
+        self._watched = 0.0  # the beginning of the transaction to which `_others` belongs
         self._version: object = None  # of the snapshot that was given up; None while it was not
         self._reason = ""
 
-    def restart_clock(self) -> None:
-        self._since, self._is_warned = monotonic(), False
+    def restart_clock(self) -> bool:
+        """A statement has ended. Returns `is_at_stake`."""
         if not self._state.transaction.is_open:
-            self._version = None
+            self._version = self._others = None
+            return False
+        self._ran = self._active = monotonic()
+        self._is_warned = False
+        return self.is_at_stake
+
+    @property
+    def is_at_stake(self) -> bool:
+        """Whether there is a transaction that may have to be ended."""
+        link, transaction = self._state.link, self._state.transaction
+        if not transaction.is_open or link.is_bare or self._version is not None:
+            return False
+        if link.limits.idle is not None:
+            return link.limits.idle > 0
+        return transaction.lock is not Lock.WRITE and link.kind.may(DIES_OF_READERS)
+
+    @property
+    def holds_snapshot(self) -> bool:
+        """Whether the transaction endangers the node with a snapshot that `release` can give up."""
+        link, transaction = self._state.link, self._state.transaction
+        is_reader = transaction.is_open and transaction.only_reads and transaction.lock is not Lock.NONE
+        return is_reader and link.kind.may(DIES_OF_READERS)
 
     @property
     def limit(self) -> float | None:
-        """The seconds for which the open transaction may be idle; None if there is nothing to end."""
-        link, transaction = self._state.link, self._state.transaction
-        if not transaction.is_open or link.is_bare or self._version is not None:
+        """The seconds for which the open transaction may be idle; None if time alone does not end it."""
+        transaction = self._state.transaction
+        if not self.is_at_stake or transaction.lock is Lock.NONE:
             return None
-        if transaction.only_reads and not transaction.has_read:
-            return None
-        if link.limits.idle is not None:
-            return link.limits.idle or None
-        if transaction.only_reads and link.kind.may(DIES_OF_READERS):
+        if self._state.link.limits.idle is None and self.is_attended and transaction.only_reads:
             return USUAL_LIMIT
-        return None
+        return self._state.link.limits.idle
+
+    def watch_others(self) -> None:
+        """Start or stop watching other writers. This needs no lock, so it also works during a long query."""
+        link, transaction = self._state.link, self._state.transaction
+        node, began = link.address, transaction.began
+        if node is None or not self.is_at_stake or transaction.lock is Lock.NONE or self.limit is not None:
+            self._others = None
+        elif (self._others is None or self._watched != began) and monotonic() - began >= _SHORT:
+            others = OtherWriters()
+            others.watch(link.network, node, link.database)
+            self._others, self._watched = others, began
+
+    def _danger(self) -> str:
+        """Why the transaction must end for the sake of the node; "" if it need not."""
+        others, transaction = self._others, self._state.transaction
+        if others is None or self._watched != transaction.began or not self.is_at_stake:
+            return ""
+        if not transaction.only_reads and others.wrote_after < self._ran:
+            return ""  # its last statement may have taken the write lock
+        pause = monotonic() - self._ran
+        if others.write_much and pause >= _SHORT:
+            return "others wrote so much that its snapshot could crash the node"
+        if others.write_steadily and pause >= USUAL_LIMIT:
+            return f"it was idle for {pause:.0f} s while others kept writing, which by our estimate endangered the node"
+        if others.is_blind and pause >= USUAL_LIMIT:
+            return f"it was idle for {pause:.0f} s, and the writes of others could not be watched"
+        return ""
 
     def is_due(self) -> bool:
         """Whether `act` has something to do: warn after a third of the limit, or end the transaction."""
+        if self.has_fetched:
+            self.has_fetched = self._is_warned = False
+            self._active = monotonic()
         limit = self.limit
         if limit is None:
-            return False
+            return bool(self._danger())
         due_after = limit if self._is_warned else limit / 3
-        return monotonic() - self._since >= due_after
+        return monotonic() - self._active >= due_after
 
     def act(self) -> None:
         """Do what is due. The connection may have a result that was read on, and that the program is still fetching."""
         link, limit = self._state.link, self.limit
-        if limit is None or link.connection is None or link.connection.has_unread_results or not self.is_due():
+        if link.connection is None or link.connection.has_unread_results or not self.is_due():
             return
-        if not self._is_warned:
+        if limit is not None and not self._is_warned:
             self._is_warned = True
             self._warn(limit)
             return
-        self._reason = f"it was idle for {limit:g} s"
-        _log.info("rolling the transaction back, because %s", self._reason)
-        with suppress(DatabaseError), link.connection.aside():  # the next statement finds the connection closed
-            self._end(link.connection)
-        self._since = monotonic()
+        reason = self._danger() if limit is None else f"it was idle for {limit:g} s"
+        self.release(reason)
+        self._ran = self._active = monotonic()
+        if self._state.transaction.is_lost:
+            then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
+        else:
+            then = "It had only read, so it begins again by itself if nobody has written in the meantime"
+        if link.is_open:
+            link.listener.idle(f"the transaction was rolled back, because {reason}. {then}")
 
     def _warn(self, limit: float) -> None:
         link = self._state.link
         harm = "keeps other writers waiting"
-        if self._state.transaction.only_reads:
+        if not self._state.transaction.blocks_others:
             harm = "can make the node crash" if link.kind.may(DIES_OF_READERS) else "sees only old data"
         link.listener.idle(
             f"the open transaction is idle, and {harm}. Run COMMIT or ROLLBACK. It will be rolled back after "
             f"{limit:g} s without a statement; .set idle_timeout SECONDS changes that"
         )
 
-    def _end(self, connection: Connection) -> None:
-        link, transaction = self._state.link, self._state.transaction
-        try:
-            if transaction.only_reads:
-                version = connection.query(_VERSION).fetchall()
-                connection.exec("; ".join([ROLLBACK, *transaction.openers]))
-                self._version = version
-                then = "It had only read, so it begins again by itself if nobody has written in the meantime"
-            else:
-                connection.exec(ROLLBACK)
-                transaction.was_undone(self._reason)
-                then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
-        except DatabaseError:
-            connection.close()
-            raise
-        link.listener.idle(f"the transaction was rolled back, because {self._reason}. {then}")
+    def release(self, reason: str) -> None:
+        """Roll the open transaction back now, and tell nobody. No result may be unread."""
+        connection = self._state.link.connection
+        if connection is None:
+            return
+        _log.info("rolling the transaction back, because %s", reason)
+        self._reason, self._others = reason, None
+        with connection.aside():
+            try:
+                self._roll_back(connection)
+            except DatabaseError:
+                connection.close()  # the next statement finds that, and reports the loss
+
+    def _roll_back(self, connection: Connection) -> None:
+        transaction = self._state.transaction
+        if transaction.only_reads:
+            version = connection.query(_VERSION).fetchall()
+            connection.exec("; ".join([ROLLBACK, *transaction.openers]))
+            self._version = version
+            transaction.gave_up_snapshot()
+            self._state.declared.rolled_back()  # a write that failed may have got its triggers
+        else:
+            connection.exec(ROLLBACK)
+            transaction.was_undone(self._reason, is_told=self.is_attended)
 
     def resume(self, connection: Connection, statement: Statement) -> None:
         """Before a statement, take the snapshot again if it was given up. Raises TransactionLost if it is gone, or
@@ -116,12 +192,12 @@ class IdleTransaction:
             return
         is_same = connection.query(_VERSION).fetchall() == self._version
         _log.info("the idle transaction %s", "goes on with an equal snapshot" if is_same else "has lost its snapshot")
-        if not is_same:
-            connection.exec(ROLLBACK)
-            transaction.was_undone(f"{self._reason}, and another connection has written since; see idle_timeout")
-        self._version = None
         if is_same:
+            transaction.took_snapshot()
+            self._version = None
             return
+        connection.exec(ROLLBACK)
+        transaction.was_undone(f"{self._reason}; the data that it had read may have changed; see idle_timeout")
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)
-        raise transaction.refusal(statement, "")
+        raise transaction.refuse(statement, "")

@@ -118,9 +118,8 @@ class Run:
         if not isinstance(params, BulkWork):
             params = bound(statement.sql, params)
         state.check()
-        if statement.control in _OPENERS and (state.transaction.unbegun or state.transaction.undone):
-            # Nothing of the failed transaction is left, so another BEGIN is as good as a ROLLBACK.
-            state.transaction.ended(connected=state.link.is_open)
+        if state.transaction.is_lost:
+            state.transaction.offer(statement)
         return params
 
     def _on_a_leader(self, params: Params | BulkWork) -> Result:
@@ -203,7 +202,7 @@ class Run:
     def _note_failed_begin(self, error: Error) -> None:
         """If a BEGIN failed, stop the statements after it, which were meant for its transaction."""
         if self._statement.control in _OPENERS:
-            self._state.transaction.did_not_begin(error.message)
+            self._state.transaction.did_not_begin(self._statement, error.message)
 
     def _endangers_outcome(self, error: Exception) -> bool:
         """Whether an exception that is not one of ours must be replaced by an error that has an outcome."""
@@ -216,7 +215,7 @@ class Run:
 
     def _interrupted(self, has_succeeded: bool) -> Error:
         """The outcome after a signal handler has raised."""
-        if has_succeeded and self._statement.lasts and not self._state.transaction.is_open:
+        if has_succeeded and self._statement.lasts and not self._state.transaction.in_progress:
             return interrupted_behind(self._statement.sql)
         verdict = self.settlement.after_interrupt(self._sender.phase)
         self._log_outcome(verdict)
@@ -241,7 +240,9 @@ class Run:
     def _pages(self, rows: Rows) -> Iterator[Page]:
         state, sql = self._state, self._statement.sql
         try:
-            yield from rows
+            for page in rows:
+                self._keeper.idle.has_fetched = True
+                yield page
         except DatabaseError as error:
             if rows is not state.rows:  # another statement was run in the meantime, and discarded these rows
                 raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql, advice=NotApplied.advice) from None

@@ -10,8 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ...errors import Error, TransactionLost
-from ...sqltext.statement import COMMIT, ROLLBACK
+from ...errors import TransactionLost
 from ..quirks.releases import CRASHES_ON_DUMP
 from ..quirks.shrinking import SHAPE, Shape, next_unvacuumed_version
 from .session import Session
@@ -36,22 +35,15 @@ def _is_at_stake(session: Session) -> bool:
 
 def change_schema(session: Session, sql: str) -> None:
     """Run one statement: in the open transaction, or in one that is repeated once if it is lost. Raises Error."""
-    if session.transaction.is_open:
-        with keeping_copies_safe(session):
-            session.run(sql)
-        return
+    is_alone = not session.transaction.in_progress
     try:
-        _change_alone(session, sql)
+        _change(session, sql)
     except TransactionLost:
-        _change_alone(session, sql)
+        if not is_alone:
+            raise
+        _change(session, sql)
 
 
-def _change_alone(session: Session, sql: str) -> None:
-    try:
-        session.run("BEGIN IMMEDIATE")
-        change_schema(session, sql)
-        session.run(COMMIT)
-    except Error:
-        if session.transaction.is_open or session.transaction.is_lost:
-            session.run(ROLLBACK)
-        raise
+def _change(session: Session, sql: str) -> None:
+    with session.atomic(write=True), keeping_copies_safe(session):
+        session.run(sql)

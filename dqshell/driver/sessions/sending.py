@@ -273,11 +273,10 @@ class Sender:
         moment = MOMENT if state.transaction.would_commit(statement) else 0.0
         limit = ReplyTimeout(state.link, moment=moment)
         self._enter(phase, connection)
-        state.transaction.sent(statement)
+        is_wrapped = statement.returning or (self._once is not None and statement.writes and not before)
+        state.transaction.sent(statement, is_wrapped)
         if statement.verb in REWRITING:
             state.commits.rewrites = True
-        if statement.returning or (self._once is not None and statement.lasts and not before):
-            state.transaction.may_hold_lock = True  # a transaction was begun for it
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
@@ -311,7 +310,7 @@ class Sender:
     def _note_success(self, connection: Connection, answer: messages.Result) -> Result:
         """Take note of a statement without rows that has succeeded."""
         state, statement = self._state, self.statement
-        state.transaction.succeeded(statement)
+        state.transaction.succeeded(statement, state.temporary.are_there)
         if statement.writes and not state.has_written:
             state.wrote(connection)
         result = Result(connection.address)

@@ -24,6 +24,7 @@ from ..routing.link import Link
 from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
 from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
+from .atomic import Atomic
 from .background import Keeper
 from .creation import Creation, is_new
 from .idle_timeout import IdleTransaction
@@ -166,7 +167,7 @@ class Session:
     def exactly_once(self, on: bool) -> None:
         if on == self.exactly_once:
             return
-        if self.transaction.is_open or self.transaction.is_lost:
+        if self.transaction.in_progress:
             raise Refused("exactly_once cannot be changed inside a transaction", advice="COMMIT or ROLLBACK first.")
         self._end_once()
         self._begin_once(on)
@@ -211,7 +212,7 @@ class Session:
         with self.keeper:
             self._end_once()
             self._state.drop("the session was closed", quietly=True)
-            self.transaction.ended(connected=False)
+            self.transaction.ended()
             self.temporary.forget()
             self.counters.forget()
 
@@ -297,12 +298,17 @@ class Session:
             self.check()
             self._state.ready()
 
-    def reconnect(self, reason: str) -> None:
-        """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
+    def disconnect(self, reason: str) -> None:
+        """Close the connection. An open transaction is lost with it, and the next statement connects again."""
         self._check_process()
         with self.keeper:
-            _log.info("reconnecting on request")
             self._state.drop(reason)
+
+    def reconnect(self, reason: str) -> None:
+        """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
+        _log.info("reconnecting on request")
+        self.disconnect(reason)
+        with self.keeper:
             self._state.ready()
 
     def run(
@@ -347,6 +353,14 @@ class Session:
             finally:
                 self.keeper.restart_clock()
 
+    def atomic(self, *, write: bool, meanwhile: Callable[[], bool] | None = None) -> Atomic:
+        """A context whose statements see one state of the database, and are applied together or not at all.
+
+        It begins a transaction, or nests in the open one. Raises TransactionLost in a lost one, and as `run` does.
+        Without `write`, it is only for queries. `meanwhile`: as in `run`, for the commit.
+        """
+        return Atomic(self, write, meanwhile)
+
     def arrived(self, behind: Iterable[Statement]) -> Iterator[tuple[list[str], Page]]:
         """The columns and rows of the next queries that were sent along with another, as far as their whole answers are
         here already. Each that is returned counts as run. `run` handles the first one that is not."""
@@ -367,7 +381,7 @@ class Session:
 
         `plan` returns the queries, and may read the schema for that. None means that the caller must run them itself.
         """
-        if self.transaction.is_open or self.transaction.is_lost or self.is_missing():
+        if self.transaction.in_progress or self.is_missing():
             return None
         if not self.kind.may(DIES_OF_READERS):
             return None

@@ -13,16 +13,18 @@ from ...errors import (
     IntegrityError,
     NoAnswer,
     NotApplied,
+    NotSupportedError,
     OperationalError,
     Outcome,
     OutcomeUnknown,
+    ProgrammingError,
     TimedOut,
     TransactionLost,
     how_to_find_out,
     interrupted,
     unforeseen,
 )
-from ...sqltext.statement import COMMIT, ROLLBACK
+from ...sqltext.statement import ROLLBACK
 from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER
@@ -50,7 +52,7 @@ class Settlement:
         self._state = state
         self._once = once
         self._sender = sender
-        self._had_only_read = state.transaction.only_reads
+        self._had_changes = state.transaction.has_changes
         self._was_run_again = False  # after a doubt was settled
 
     # Errors of the server or the connection.
@@ -68,8 +70,10 @@ class Settlement:
 
         state.drop_if_closed(error)
         state.commits.settled(Outcome.UNKNOWN)
+        if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not is_taken_back:
+            state.transaction.changed_nothing(self._had_changes)
         if isinstance(verdict, Busy):
-            verdict = self._after_busy(verdict, is_taken_back)
+            verdict = self._after_busy(verdict)
         if was_open:
             self._follow_transaction(verdict, would_commit, is_taken_back)
         elif state.link.connection is not None:
@@ -98,10 +102,8 @@ class Settlement:
         is_alone = sum(member.role == VOTER for member in link.members) == 1
         return how_to_find_out(shell_command, may_arrive, link.database, node, is_alone)
 
-    def _after_busy(self, verdict: Busy, is_taken_back: bool) -> Busy:
+    def _after_busy(self, verdict: Busy) -> Busy:
         link = self._state.link
-        if not is_taken_back:
-            self._state.transaction.only_reads = self._had_only_read  # the statement did not get the lock
         if type(verdict) is not Busy:
             return verdict
         return link.network.lost_locks.explained(verdict, link.address, link.database, link.members) or verdict
@@ -115,7 +117,7 @@ class Settlement:
             surprise = "" if is_expected else verdict.message
             self._check_still_open(link.connection, surprise, quietly=is_taken_back)
         elif would_commit:  # the error of the COMMIT tells the user, who need not roll back
-            self._state.transaction.ended(connected=False)
+            self._state.transaction.ended()
 
     def _check_still_open(self, connection: Connection, surprise: str, quietly: bool) -> None:
         """Ask the server. After a `surprise`, refuse what follows, because it was meant for the transaction."""
@@ -138,14 +140,11 @@ class Settlement:
         """Answer a statement that comes after its transaction was lost. Only ROLLBACK succeeds; it and COMMIT end that
         state."""
         state, statement = self._state, self._sender.statement
-        refusal = state.transaction.refusal(statement, state.link.lost)
-        if statement.control != ROLLBACK:
-            state.link.is_told = True
-        if statement.control in (ROLLBACK, COMMIT):
-            state.transaction.ended(connected=state.link.is_open)
         if statement.control == ROLLBACK:
+            state.transaction.ended()
             return Result(state.link.address)
-        raise refusal
+        state.link.is_told = True
+        raise state.transaction.refuse(statement, state.link.lost)
 
     # A commit with a token that had no answer.
 
@@ -167,7 +166,7 @@ class Settlement:
         state.lose(error)
         cause = state.link.lost
         state.link.is_told = True  # by the message below that has the outcome
-        state.transaction.ended(connected=False)
+        state.transaction.ended()
         outcome = Outcome.UNKNOWN
         try:
             result = self._once.settle(verdict, cause, self._sound_leader)
@@ -216,7 +215,7 @@ class Settlement:
         if phase is not Phase.UNSENT or not state.link.is_open:
             state.drop("interrupted", quietly=True)
         if phase is Phase.COMMITTING:
-            state.transaction.ended(connected=False)  # it is not lost, because it may have been committed
+            state.transaction.ended()  # it is not lost, because it may have been committed
             advice = advice or self._how_to_find_out(node, may_arrive=True)
             return Abandoned(_STOPPED_WAITING, node=node, statement=sql, advice=advice)
         is_running = self._sender.phase is not Phase.UNSENT

@@ -156,8 +156,7 @@ class State:
         """Give up the connection in a forked child. The parent keeps it, with its transaction."""
         if self.link.connection is not None:
             self.link.connection.leave_to_parent()
-        if self.transaction.is_open:
-            self.transaction.is_inherited = True
+        self.transaction.forked()
         self.drop("the process was forked", quietly=True)
 
     def drop_if_closed(self, error: DatabaseError) -> None:

@@ -1,8 +1,18 @@
-"""Track the transaction of a session. The protocol does not tell whether one is open, so we follow the statements."""
+"""The state of a session's transaction, and all its transitions.
+
+The protocol does not tell whether a transaction is open, so we follow the statements. A transaction can also end
+without its user. It is then *lost*, and every statement is refused, because the second half of the transaction would
+be applied without the first. Only the one who began a transaction ends its loss. Our own code uses atomic.py for that.
+
+There are two questions, which must not be confused:
+
+    in_progress  Does the user count on a transaction? Ask this to decide whether work is a part of it.
+    is_open      Does the server have one? The idle limit can make this false at any time, from another thread.
+"""
 
 from __future__ import annotations
 
-from enum import Enum
+from enum import Enum, IntEnum, auto
 from time import monotonic
 
 from ...errors import Effect, TransactionLost
@@ -13,62 +23,159 @@ RUN_AGAIN = "It is safe to run the whole transaction again."
 
 
 class TransactionState(Enum):
+    """The stage of a transaction as users see it."""
+
     DISCONNECTED = "disconnected"
     IDLE = "idle"
     OPEN = "in transaction"
     LOST = "transaction lost"
 
 
+class Stage(Enum):
+    NONE = auto()
+    OPEN = auto()
+    # The ways of being lost:
+    CUT_OFF = auto()  # its connection has ended
+    INHERITED = auto()  # it goes on in the process that has forked this one
+    UNBEGUN = auto()  # the statement that should begin it has failed, and none of its writes has come since
+    EXPIRED = auto()  # it was rolled back between two statements, and the user does not know that yet
+    UNDONE = auto()  # the server has nothing of it, and the user was told
+
+
+class Event(Enum):
+    BEGAN = auto()
+    BEGIN_FAILED = auto()
+    ENDED = auto()  # by the user's COMMIT, ROLLBACK or OR ROLLBACK, or with the session
+    DISCONNECTED = auto()
+    FORKED = auto()
+    EXPIRED = auto()
+    ROLLED_BACK = auto()  # by surprise, which an error or a warning tells
+    READ_REFUSED = auto()
+    WRITE_REFUSED = auto()  # or any other statement that is no read
+    USER_BEGINS = auto()  # the next statement is BEGIN
+    USER_RETRIES = auto()  # it is the very SAVEPOINT that has failed to begin the transaction
+
+
+# An event that a stage does not list leaves it as it is. So nothing but these lines leads out of a loss.
+TRANSITIONS = {
+    Stage.NONE: {
+        Event.BEGAN: Stage.OPEN,
+        Event.BEGIN_FAILED: Stage.UNBEGUN,
+        Event.ROLLED_BACK: Stage.UNDONE,  # it has ended, but the user counts on it, as with --transaction
+    },
+    Stage.OPEN: {
+        Event.ENDED: Stage.NONE,
+        Event.DISCONNECTED: Stage.CUT_OFF,
+        Event.FORKED: Stage.INHERITED,
+        Event.EXPIRED: Stage.EXPIRED,
+        Event.ROLLED_BACK: Stage.UNDONE,
+    },
+    Stage.CUT_OFF: {
+        Event.ENDED: Stage.NONE,
+    },
+    Stage.INHERITED: {
+        Event.ENDED: Stage.NONE,
+    },
+    Stage.UNBEGUN: {
+        Event.ENDED: Stage.NONE,
+        Event.USER_BEGINS: Stage.NONE,
+        Event.USER_RETRIES: Stage.NONE,
+        Event.WRITE_REFUSED: Stage.UNDONE,
+    },
+    # BEGIN is refused here, too. Otherwise a program would never hear that its first statements are gone.
+    Stage.EXPIRED: {
+        Event.ENDED: Stage.NONE,
+        Event.READ_REFUSED: Stage.UNDONE,
+        Event.WRITE_REFUSED: Stage.UNDONE,
+    },
+    Stage.UNDONE: {
+        Event.ENDED: Stage.NONE,
+        Event.USER_BEGINS: Stage.NONE,
+    },
+}
+
+
+class Lock(IntEnum):
+    """The most that the connection holds on the server."""
+
+    NONE = 0
+    SNAPSHOT = 1
+    # A write was sent. But it takes no lock if it fails early, has nothing to do, or changes a temporary table.
+    PERHAPS_WRITE = 2
+    WRITE = 3
+
+
 class Transaction:
-    """The transaction of one session, tracked by what the server is known to have done.
+    """The transaction of one session. Only its methods change it.
 
-            connected             began                    lost
-        DISCONNECTED ----> IDLE ----------> OPEN ------------------> LOST
-             ^              |  <----------   |  committed, rolled      |
-             |              |                |  back, or found closed  |  ended by the user
-             +-- lost ------+                +------------------------ IDLE/DISCONNECTED
-
-    In the state LOST, the transaction is gone, but the user has not acknowledged it yet. Until then no statement is
-    run, because the rest of the transaction would be applied on its own.
-
-    What is known about the open transaction:
-
-        began             when it was opened
-        may_have_written  it has sent a statement that may change the database, even one that failed
-        may_hold_lock     it may have the write lock; true already while the answer to BEGIN IMMEDIATE is awaited
-        blocks_others     such a statement has succeeded, so no other connection can write
-        only_reads        it has done nothing that a rollback would undo, and holds no lock
-        has_read          it has run a query, so it may hold a snapshot
-
-    A transaction can be lost although its leader is not. Then one of these says why:
-
-        unbegun           the error for which its BEGIN failed
-        undone            the reason for which it was rolled back
-        is_inherited      it is lost only to this process, which was forked while it was open
+    stage        see TRANSITIONS; `is_open` and `is_lost` follow from it
+    lock         what it holds; also set for a single statement that we wrap in a transaction
+    has_changes  a rollback may undo something, if only in a temporary table
+    began        when it was opened
+    unbegun      if it is lost: the error for which it did not begin, or ""
+    undone       if it is lost: the reason for which it was rolled back, or ""
     """
 
     def __init__(self) -> None:
-        self.state = TransactionState.DISCONNECTED
+        self.stage = Stage.NONE
+        self.is_open = self.is_lost = False
+        self.lock = Lock.NONE
+        self.has_changes = False
         self.began = 0.0
-        self.may_have_written = False
-        self.may_hold_lock = False
-        self.blocks_others = False
-        self.only_reads = False
-        self.has_read = False
-        self.only_adds_to: str | None = None
-        self.unbegun = ""
-        self.undone = ""
-        self.is_inherited = False
+        self.only_adds_to = ""
+        self.unbegun = self.undone = ""
+        self._is_connected = False
+        self._failed_savepoint: str | None = None
         # Names of the open savepoints, folded, oldest first. None stands for BEGIN, which no RELEASE can end.
         self._savepoints: list[str | None] = []
 
-    @property
-    def is_open(self) -> bool:
-        return self.state is TransactionState.OPEN
+    def _on(self, event: Event) -> bool:
+        """Make the transition for this event. Returns whether there is one."""
+        stage = TRANSITIONS[self.stage].get(event)
+        if stage is None:
+            return False
+        self.stage = stage
+        self.is_lost = stage not in (Stage.NONE, Stage.OPEN)
+        self.is_open = stage is Stage.OPEN
+        self.lock, self.has_changes = Lock.NONE, False
+        self._savepoints.clear()
+        if stage is Stage.NONE:
+            self.unbegun = self.undone = ""
+        return True
+
+    # Questions.
 
     @property
-    def is_lost(self) -> bool:
-        return self.state is TransactionState.LOST
+    def in_progress(self) -> bool:
+        """Whether it was begun, and its user has not ended it: it is open or lost."""
+        return self.stage is not Stage.NONE
+
+    @property
+    def state(self) -> TransactionState:
+        if self.in_progress:
+            return TransactionState.OPEN if self.is_open else TransactionState.LOST
+        return TransactionState.IDLE if self._is_connected else TransactionState.DISCONNECTED
+
+    @property
+    def is_inherited(self) -> bool:
+        return self.stage is Stage.INHERITED
+
+    @property
+    def may_have_written(self) -> bool:
+        """Whether it has asked for the write lock, even by a statement that has failed or has no answer yet."""
+        return self.lock >= Lock.PERHAPS_WRITE
+
+    may_hold_lock = may_have_written
+
+    @property
+    def only_reads(self) -> bool:
+        """Whether a new transaction that sees the same data could take its place."""
+        return not self.has_changes and self.lock is not Lock.WRITE
+
+    @property
+    def blocks_others(self) -> bool:
+        """Whether other connections are probably unable to write."""
+        return self.may_have_written and not self.only_reads
 
     @property
     def loss(self) -> str:
@@ -80,43 +187,66 @@ class Transaction:
         """The statements that begin a transaction with the same savepoints."""
         return [BEGIN if name is None else f"{SAVEPOINT} {quoted(name)}" for name in self._savepoints]
 
+    def would_commit(self, statement: Statement) -> bool:
+        """Whether this statement makes changes permanent if it succeeds now."""
+        if not self.is_open:
+            return statement.writes
+        return bool(statement.control) and (statement.control == COMMIT or self._is_outermost_release(statement))
+
+    # What happens to it.
+
     def connected(self) -> None:
-        """There is a new connection. A lost transaction stays lost."""
-        if self.state is TransactionState.DISCONNECTED:
-            self.state = TransactionState.IDLE
+        self._is_connected = True
 
     def disconnected(self) -> None:
-        """The connection ended, and an open transaction with it."""
-        self._savepoints.clear()
-        self.may_hold_lock = False
-        if self.is_open:
-            self.state = TransactionState.LOST
-        elif not self.is_lost:
-            self.state = TransactionState.DISCONNECTED
+        self._is_connected = False
+        self.lock = Lock.NONE
+        self._on(Event.DISCONNECTED)
 
-    def ended(self, connected: bool = True) -> None:
-        """The transaction ended, in one way or another, and the user knows."""
-        self._savepoints.clear()
-        self.unbegun = self.undone = ""
-        self.is_inherited = False
-        self.may_hold_lock = False
-        self.state = TransactionState.IDLE if connected else TransactionState.DISCONNECTED
+    def forked(self) -> None:
+        self._on(Event.FORKED)
 
-    def did_not_begin(self, reason: str) -> None:
-        """Treat a transaction that could not begin as lost, so that its statements do not run on their own."""
-        if not self.is_open and not self.is_lost:
-            self.state = TransactionState.LOST
+    def ended(self) -> None:
+        """The user has ended it, and knows how."""
+        self._on(Event.ENDED)
+
+    def did_not_begin(self, statement: Statement, reason: str) -> None:
+        """This BEGIN or SAVEPOINT has failed. The statements that were meant for it must not run on their own."""
+        if self._on(Event.BEGIN_FAILED):
             self.unbegun = reason
+            self._failed_savepoint = statement.savepoint if statement.control == SAVEPOINT else None
 
-    def was_undone(self, reason: str) -> None:
-        """The server rolled the transaction back after an error, for example on a full disk. What follows in it must
-        not run on its own."""
-        self._savepoints.clear()
-        self.state = TransactionState.LOST
-        self.undone = reason
+    def was_undone(self, reason: str, is_told: bool = True) -> None:
+        """It was rolled back, for example on a full disk. `is_told`: the user hears of that right now."""
+        if self._on(Event.ROLLED_BACK if is_told else Event.EXPIRED):
+            self.undone = reason
 
-    def refusal(self, statement: Statement, reason: str) -> TransactionLost:
-        """The error for a statement after the loss, which had this `reason`."""
+    def gave_up_snapshot(self) -> None:
+        """It had only read, and was replaced by one that holds nothing yet."""
+        self.lock = Lock.NONE
+
+    def took_snapshot(self) -> None:
+        self.lock = max(self.lock, Lock.SNAPSHOT)
+
+    # Statements after a loss.
+
+    def offer(self, statement: Statement) -> None:
+        """End the loss if the user's next statement may begin another transaction in its place."""
+        if statement.control == BEGIN:
+            self._on(Event.USER_BEGINS)
+        elif statement.control == SAVEPOINT and statement.savepoint == self._failed_savepoint:
+            self._on(Event.USER_RETRIES)
+
+    def refuse(self, statement: Statement, cause: str) -> TransactionLost:
+        """Return the error for a statement. A COMMIT ends the loss. `cause`: why the last connection ended."""
+        error = self._refusal(statement, cause)
+        if statement.control == COMMIT:
+            self._on(Event.ENDED)
+        else:
+            self._on(Event.READ_REFUSED if statement.reads else Event.WRITE_REFUSED)
+        return error
+
+    def _refusal(self, statement: Statement, cause: str) -> TransactionLost:
         if self.is_inherited:
             return TransactionLost(
                 "the open transaction belongs to the process that forked this one; this statement was not run",
@@ -128,47 +258,45 @@ class Transaction:
         elif self.undone:
             error = TransactionLost(f"the transaction was rolled back ({self.undone})", advice=advice)
         else:
-            error = TransactionLost(f"the transaction was lost ({reason})")
+            error = TransactionLost(f"the transaction was lost ({cause})")
         if statement.control == COMMIT:
             return error.amended(Effect.NOTHING_OF_IT_APPLIED, advice=RUN_AGAIN)
         return error.amended(Effect.NOTHING_OF_IT_APPLIED, Effect.NOT_RUN)
 
-    def would_commit(self, statement: Statement) -> bool:
-        """Whether this statement makes changes permanent if it succeeds now."""
-        if self.is_open:
-            return statement.control == COMMIT or self._is_outermost_release(statement)
-        return statement.writes
+    # Statements that the server gets.
 
-    def sent(self, statement: Statement) -> None:
-        """The statement was sent. Even if it fails, it may leave changes."""
+    def sent(self, statement: Statement, is_wrapped: bool = False) -> None:
+        """Assume the most that the statement can do. `is_wrapped`: we may have begun a transaction just for it."""
         if not self.is_open:
-            # The statement may begin a transaction, so forget what was known about the last one.
-            self.may_have_written = statement.control == BEGIN and statement.takes_write_lock
-            self.only_reads = not self.may_have_written
-            self.has_read = False
-        elif statement.reads:
-            self.has_read = True
+            may_lock = is_wrapped or (statement.control == BEGIN and statement.takes_write_lock)
+            self.lock = Lock.PERHAPS_WRITE if may_lock else Lock.NONE
+        elif statement.writes:
+            self.lock = max(self.lock, Lock.PERHAPS_WRITE)
+            self.has_changes = True
         elif not statement.control:
-            self.only_reads = False
-            self.may_have_written = self.may_have_written or statement.lasts
-        self.may_hold_lock = self.may_have_written
+            self.took_snapshot()
+            self.has_changes = self.has_changes or _ends_with_rollback(statement)
 
-    def succeeded(self, statement: Statement) -> None:
-        """The server has run the statement."""
-        control = statement.control
-        if not self.is_open:
-            self.began = monotonic()
-            self.blocks_others = self.may_hold_lock = self.may_have_written
-        elif statement.lasts and not control:
-            self.blocks_others = True
-        if control:
+    def changed_nothing(self, had_changes: bool) -> None:
+        """The statement has failed as a whole. `had_changes` is what `has_changes` was before it."""
+        self.has_changes = self.has_changes and had_changes
+
+    def succeeded(self, statement: Statement, may_be_temporary: bool = False) -> None:
+        """The server has run the statement. `may_be_temporary`: its table may be outside of the database."""
+        if statement.control:
             self._follow_control(statement)
+        elif not self.is_open:
+            self.lock = Lock.NONE
+        elif statement.changes_rows and not may_be_temporary:
+            self.lock = Lock.WRITE
 
     def _follow_control(self, statement: Statement) -> None:
         control = statement.control
         if control in (BEGIN, SAVEPOINT):
+            if self._on(Event.BEGAN):
+                self.began = monotonic()
+                self.lock = Lock.WRITE if statement.takes_write_lock else Lock.NONE
             self._savepoints.append(statement.savepoint if control == SAVEPOINT else None)
-            self.state = TransactionState.OPEN
         elif control in (COMMIT, ROLLBACK) or self._is_outermost_release(statement):
             self.ended()
         elif statement.savepoint in self._savepoints:
@@ -184,3 +312,8 @@ class Transaction:
     def _is_outermost_release(self, statement: Statement) -> bool:
         name = statement.savepoint
         return statement.control == RELEASE and name in self._savepoints and self._position(name) == 0
+
+
+def _ends_with_rollback(statement: Statement) -> bool:
+    """Whether a rollback undoes what this statement does to its connection. Nearly all settings outlast one."""
+    return statement.is_local and (statement.pragma is None or statement.pragma[0] == "defer_foreign_keys")

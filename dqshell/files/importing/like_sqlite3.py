@@ -62,7 +62,7 @@ class DotImport:
         self._failed = 0
         self._loading = Loading(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
-        self._is_in_transaction = session.transaction.is_open
+        self._is_in_transaction = session.transaction.in_progress
 
     def run(self) -> None:
         try:

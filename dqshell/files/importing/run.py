@@ -11,7 +11,6 @@ from ...driver.bulk.insert import Bulk
 from ...errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
 from ...output.console import Console
 from ...sqltext.quoting import quoted
-from ...sqltext.statement import ROLLBACK
 from ...wording import counted, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
@@ -41,7 +40,7 @@ class Import:
         self._loading = Loading(self._table, plan.skip, reject)
         self._choice = ColumnChoice(plan, self._table, self._loading, console)
         self._rows: RowMaker | None = None
-        self._is_in_transaction = session.transaction.is_open  # that of the user, who commits it
+        self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
         self._rejected = 0
         self._rejects = RejectFile(plan.reject, appends=plan.skip > 0)
 
@@ -173,8 +172,6 @@ class Import:
         """Drop a table that was created in vain, and return the error to report. The next run creates it again."""
         table = self._plan.table
         try:
-            if self._session.transaction.is_open or self._session.transaction.is_lost:
-                self._session.run(ROLLBACK)
             if drop_if_empty(self._session, self._table.sql):
                 return error.amended(detail=f"nothing was imported, and the table {table} was dropped again")
         except Error as failure:

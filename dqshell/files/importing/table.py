@@ -15,7 +15,6 @@ from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.values import real_text
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
-from ...sqltext.statement import COMMIT, ROLLBACK
 from ...system.interrupts import look
 from .records import Records
 
@@ -40,12 +39,11 @@ def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[
 
 def drop_if_empty(session: Session, table: str) -> bool:
     """Drop a table, whose name is SQL, unless it has rows. Returns whether it was dropped. Raises Error."""
-    session.run("BEGIN IMMEDIATE")  # so that nobody else inserts rows before it is dropped
-    if ask(session, f"SELECT 1 FROM {table} LIMIT 1"):
-        session.run(ROLLBACK)
-        return False
-    change_schema(session, f"DROP TABLE {table}")
-    session.run(COMMIT)
+    with session.atomic(write=True) as block:  # so that nobody else inserts rows before it is dropped
+        if ask(session, f"SELECT 1 FROM {table} LIMIT 1"):
+            block.discard()
+            return False
+        change_schema(session, f"DROP TABLE {table}")
     return True
 
 

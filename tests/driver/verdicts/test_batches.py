@@ -12,14 +12,12 @@ from dqshell.driver.sessions.counters import Counters
 from dqshell.errors import Outcome
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
-from tests.driver.simulated import CRASH, CTRL_C, LEADERSHIP_LOST, N2
+from tests.driver.simulated import LEADERSHIP_LOST
 from tests.driver.verdicts.test_many_rows import (
     FULL,
     INSERT,
     REFUSALS,
-    Marker,
     bulk_of,
-    counts,
     failed_load,
     failed_many,
     in_u,
@@ -108,20 +106,6 @@ def test_rows_are_sent_singly_after_a_statement_of_which_more_than_a_quarter_was
 
 
 # Failures.
-
-
-def test_a_batch_that_is_interrupted_between_its_rows_and_its_commit_is_not_counted(sim):
-    session, marker = sim.session(), Marker(sim)
-    marker.advance = lambda: session.run("SELECT 7")
-    sim.fail("SELECT 7", CTRL_C)
-    bulk = bulk_of(session, marker=marker)
-    assert (failed_load(bulk, [1, 2]).outcome, counts(bulk), sim.rows) == (Outcome.NOT_APPLIED, (0, 0, 0, 0), [])
-
-
-def test_a_batch_whose_commit_has_crashed_two_leaders_names_the_last_one(sim):
-    sim.fail("COMMIT", CRASH, CRASH)
-    error = failed_load(bulk_of(sim.session(), marker=Marker(sim)), [1])
-    assert (type(error), error.node) == (errors.TransactionLost, N2)
 
 
 @pytest.mark.usefixtures("hears")

@@ -269,7 +269,7 @@ def test_a_rollback_without_a_transaction_is_an_error(sim):
 
 
 @pytest.mark.parametrize("begin", ["BEGIN IMMEDIATE", "SAVEPOINT a"])
-@pytest.mark.parametrize("way_out", ["ROLLBACK", "BEGIN", "SAVEPOINT b"])
+@pytest.mark.parametrize("way_out", ["ROLLBACK", "BEGIN"])
 def test_statements_do_not_run_on_their_own_after_a_begin_has_failed(sim, begin, way_out):
     session = sim.session()
     session.limits.busy = 0

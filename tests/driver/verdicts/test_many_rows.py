@@ -86,38 +86,6 @@ def test_bad_rows_of_a_doubtful_batch_are_reported_and_counted(sim, skips):
     assert (counts(bulk), [one.origin for one in rejected]) == (((0, 0, 3, 0), [2]) if skips else ((0, 0, 1, 0), []))
 
 
-class Marker:
-    """Knows the truth, because it can look into the table."""
-
-    def __init__(self, sim):
-        self.sim = sim
-        self.calls = []
-
-    def advance(self):
-        self.calls.append("advance" if self.sim.is_locked else "outside of the transaction")
-
-    def was_applied(self):
-        self.calls.append("ask")
-        return bool(self.sim.rows)
-
-
-@pytest.mark.parametrize("has_run", [False, True])
-def test_a_marker_settles_an_unanswered_commit(sim, has_run):
-    marker = Marker(sim)
-    bulk = bulk_of(sim.session(), marker=marker)
-    sim.fail("COMMIT", *[LEADERSHIP_LOST.but(runs=has_run)] * 2)
-    load(bulk, [1, 2])
-    assert (sim.rows, counts(bulk)) == ([1, 2], (2, 2, 0, 0))
-    assert marker.calls == (["advance", "ask"] if has_run else ["advance", "ask", "advance", "ask", "advance"])
-
-
-def test_a_marker_is_not_asked_after_ctrl_c(sim):
-    marker = Marker(sim)
-    sim.fail("COMMIT", CTRL_C)
-    assert type(failed_load(bulk_of(sim.session(), marker=marker), [1])) is errors.Abandoned
-    assert marker.calls == ["advance"]
-
-
 @pytest.mark.parametrize("after", [INSERT, "COMMIT"])
 def test_an_interrupted_batch_is_counted_only_if_it_was_committed(sim, monkeypatch, after):
     def interrupt(_counters, statement, _result):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.driver.sessions.transaction import Transaction, TransactionState
+from dqshell.driver.sessions.transaction import Lock, Transaction, TransactionState
 from dqshell.errors import Effect
 from dqshell.sqltext.statement import Statement
 
-FLAGS = ("may_have_written", "may_hold_lock", "blocks_others", "only_reads", "has_read")
+FLAGS = ("may_have_written", "may_hold_lock", "blocks_others", "only_reads")
 WRITER = {"may_have_written", "may_hold_lock", "blocks_others"}
 
 
@@ -34,10 +34,12 @@ def flags(transaction):
     [
         ("BEGIN", {"only_reads"}),
         ("SAVEPOINT a; SAVEPOINT b; ROLLBACK TO a", {"only_reads"}),
-        ("BEGIN; SELECT 1", {"only_reads", "has_read"}),
+        ("BEGIN; SELECT 1", {"only_reads"}),
         ("BEGIN IMMEDIATE", WRITER),
-        ("BEGIN EXCLUSIVE; SELECT 1", WRITER | {"has_read"}),
-        ("BEGIN; DELETE FROM t?", {"may_have_written", "may_hold_lock"}),
+        ("BEGIN EXCLUSIVE; SELECT 1", WRITER),
+        ("BEGIN; DELETE FROM t?", WRITER),
+        ("BEGIN; PRAGMA foreign_keys=ON", {"only_reads"}),
+        ("BEGIN; PRAGMA defer_foreign_keys=ON", set()),
         ("BEGIN; DELETE FROM t", WRITER),
         ("BEGIN; CREATE TEMP TABLE u (a)", set()),
         ("BEGIN; DELETE FROM t; CREATE TEMP TABLE u (a)", WRITER),
@@ -49,9 +51,9 @@ def test_the_flags_describe_only_the_open_transaction(earlier, script, expected)
     assert flags(after(earlier + script)) == expected
 
 
-def test_a_new_session_has_no_flag_and_no_lost_transaction():
+def test_a_new_session_has_done_nothing_and_has_no_lost_transaction():
     transaction = Transaction()
-    assert (flags(transaction), transaction.is_inherited, transaction.loss) == (set(), False, "")
+    assert (flags(transaction), transaction.is_inherited, transaction.loss) == ({"only_reads"}, False, "")
 
 
 @pytest.mark.parametrize(
@@ -64,7 +66,7 @@ def test_the_lock_may_be_held_from_the_request_for_it_until_the_end(script, may_
 
 def test_a_single_statement_leaves_no_lock_although_a_transaction_was_begun_for_it():
     transaction = after("DELETE FROM t?")
-    transaction.may_hold_lock = True
+    transaction.sent(Statement("DELETE FROM t"), is_wrapped=True)
     transaction.succeeded(Statement("DELETE FROM t"))
     assert not transaction.may_hold_lock
 
@@ -102,11 +104,32 @@ def test_the_open_savepoints_are_known(script, openers):
 def test_a_loss_is_not_overwritten_and_is_forgotten_when_the_user_knows(lose):
     transaction = after("SAVEPOINT a; DELETE FROM t")
     getattr(transaction, lose)(*["disk"] * (lose == "was_undone"))
-    transaction.did_not_begin("busy")
+    transaction.did_not_begin(Statement("BEGIN"), "busy")
     transaction.disconnected() if lose == "disconnected" else transaction.connected()
     assert (transaction.is_lost, transaction.unbegun, transaction.openers) == (True, "", [])
     assert transaction.loss == Effect.TRANSACTION_LOST.value
-    transaction.is_inherited = True
-    assert Effect.NOTHING_OF_IT_APPLIED not in transaction.refusal(Statement("COMMIT"), "").effects, "its parent may"
+    transaction.connected()
     transaction.ended()
-    assert (transaction.state, transaction.undone, transaction.is_inherited) == (TransactionState.IDLE, "", False)
+    assert (transaction.state, transaction.undone) == (TransactionState.IDLE, "")
+
+
+def test_a_forked_child_does_not_say_what_becomes_of_the_transaction_of_its_parent():
+    transaction = after("BEGIN")
+    transaction.forked()
+    transaction.disconnected()
+    assert Effect.NOTHING_OF_IT_APPLIED not in transaction.refuse(Statement("COMMIT"), "").effects
+    assert not transaction.is_inherited
+
+
+@pytest.mark.parametrize(
+    ("script", "lock"),
+    [
+        ("BEGIN; SAVEPOINT a", Lock.NONE),
+        ("BEGIN; SELECT 1", Lock.SNAPSHOT),
+        ("BEGIN; DROP TABLE IF EXISTS u; SELECT 1", Lock.PERHAPS_WRITE),
+        ("BEGIN; DELETE FROM t?", Lock.PERHAPS_WRITE),
+        ("BEGIN; DELETE FROM t; SAVEPOINT a; SELEC?", Lock.WRITE),
+    ],
+)
+def test_the_write_lock_is_certain_only_after_a_change_of_rows(script, lock):
+    assert after(script).lock is lock

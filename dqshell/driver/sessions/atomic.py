@@ -1,0 +1,84 @@
+"""Make a block of our own statements all or nothing, whatever the state of the user's transaction is.
+
+the user has      the block                      after an exception
+no transaction    gets one, and commits it       it is rolled back, and no loss is left behind
+an open one       gets a savepoint in it         only the block is undone
+a lost one        raises TransactionLost         the loss stays, until the user ends it
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from ...errors import Error, Interrupted
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK
+from ..node.signals import without_statement
+
+if TYPE_CHECKING:
+    from .session import Session
+
+
+class Atomic:
+    """The context manager that `Session.atomic` returns."""
+
+    def __init__(self, session: Session, write: bool, meanwhile: Callable[[], bool] | None) -> None:
+        self._session = session
+        self._writes = write
+        self._meanwhile = meanwhile
+        self._is_discarded = False
+        self._savepoint = ""  # none if the transaction is the block's own
+
+    def discard(self) -> None:
+        """Let the end of the block undo its work."""
+        self._is_discarded = True
+
+    def __enter__(self) -> Atomic:
+        session = self._session
+        if session.transaction.in_progress:
+            self._savepoint = f"dqshell_{len(session.transaction.openers)}"
+            session.run(f"SAVEPOINT {self._savepoint}")
+            return self
+        try:
+            # A transaction that reads before it has the write lock may be unable to get it.
+            session.run("BEGIN IMMEDIATE" if self._writes else BEGIN)
+        except BaseException:
+            self._undo()
+            raise
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if kind is not None or self._is_discarded or not self._writes:
+            self._undo()
+            return
+        try:
+            self._session.run(f"RELEASE {self._savepoint}" if self._savepoint else COMMIT, meanwhile=self._meanwhile)
+        except BaseException:
+            self._undo()
+            raise
+
+    def _undo(self) -> None:
+        """Leave nothing of the block. Raises only an interrupt, and only when that is done."""
+        session = self._session
+        try:
+            self._send_rollback()
+        except Interrupted as error:
+            self._undo()
+            raise without_statement(error) from None
+        except Error:
+            if self._savepoint and not self._writes:
+                return
+            # The work of the block may still be there, and nobody must commit it.
+            session.disconnect("a part of the transaction could not be undone")
+            if not self._savepoint:
+                session.transaction.ended()
+
+    def _send_rollback(self) -> None:
+        session = self._session
+        if not self._savepoint:
+            if session.transaction.in_progress:
+                session.run(ROLLBACK)
+        elif session.transaction.is_open:
+            if self._writes:
+                session.run(f"ROLLBACK TO {self._savepoint}")
+            session.run(f"RELEASE {self._savepoint}")
