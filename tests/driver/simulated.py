@@ -223,11 +223,14 @@ class _Stream:
         self._cluster = cluster
         self._address = address
         self._name = ""
+        self._is_greeted = False
         self._prepared: list[str] = []
         self._coming: list[Any] = []  # bytes, or the answer of a Fault
 
     def send(self, data: memoryview, timeout: float) -> int:
-        left = bytes(data).removeprefix(HANDSHAKE)
+        left = bytes(data)
+        if not self._is_greeted:  # the header of LEADER has the same bytes
+            left, self._is_greeted = left.removeprefix(HANDSHAKE), True
         while left and END not in self._coming and SILENCE not in self._coming:
             words, kind, schema = struct.unpack_from("<IBB", left)
             self._serve(Frame(kind, schema, left[8 : 8 + words * 8]))

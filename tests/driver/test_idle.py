@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import threading
+import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
@@ -144,3 +146,44 @@ def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
             write_pages(cluster, "d")
             assert result.fetchall() == [(n, bytes(3000)) for n in range(1, 3001)]
             session.run("COMMIT")
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_report_keeps_its_snapshot_although_a_row_is_added(other: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", 0.1)
+    with closing(driver.connect(other.addresses, other.database)) as report:
+        report.execute("SELECT n FROM t").fetchall()
+        wait_until(is_watching, "other writers are not watched")
+        other.run("INSERT INTO t VALUES (2)")
+        time.sleep(0.5)
+        assert report.execute("SELECT n FROM t").fetchall() == [(1,)]
+    wait_until(lambda: not is_watching(), "the second connection outlives the session")
+
+
+def is_watching() -> bool:
+    return any("_keep_looking" in thread.name for thread in threading.enumerate())
+
+
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.parametrize(
+    ("write", "usual_limit"), [("UPDATE t SET b = randomblob(1e6)", 0.1), ("INSERT INTO t VALUES (zeroblob(1e6))", 600)]
+)
+def test_a_program_that_forgets_its_transaction_after_a_typo_ends_no_node(
+    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, write: str, usual_limit: float
+) -> None:
+    monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", usual_limit)
+    cluster = fresh_cluster(1)
+    with Session(cluster.addresses, "d", create=True) as other, Session(cluster.addresses, "d") as session:
+        other.run("CREATE TABLE t AS SELECT zeroblob(1e6) AS b")
+        session.run("BEGIN")
+        session.run("SELECT count(*) FROM t")
+        with pytest.raises(ProgrammingError):
+            session.run("SELEC 1")
+        wait_until(is_watching, "other writers are not watched")
+        for _ in range(28):  # 7,000 pages
+            other.run(write)
+            time.sleep(0.1 * is_watching())
+        wait_until(lambda: not session.keeper.idle.holds_snapshot, "it keeps its snapshot")
+        write_pages(cluster, "d")
+        with pytest.raises(TransactionLost, match="others"):
+            session.run("SELECT count(*) FROM t")

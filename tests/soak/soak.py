@@ -33,11 +33,11 @@ from . import partitions
 from .actors import Copier, Operator, Reader
 from .actors import Writer as ProgramWriter
 from .all_or_nothing import STEPS, AllOrNothing
-from .worlds import RealWorld
 from .bare import ClusterLost, rows
 from .claims import Claims, Write
 from .tables import create_tables
 from .trouble import Trouble
+from .worlds import RealWorld
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -7,7 +7,7 @@ import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import mkdtemp
-from threading import Lock, Timer
+from threading import Timer
 from typing import TYPE_CHECKING
 
 from dqshell.driver import Limits, Session

@@ -9,20 +9,26 @@ a lost one        raises TransactionLost         the loss stays, until the user 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from ...errors import Error, Interrupted
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK
 from ..node.signals import without_statement
+from .transaction import Transaction
 
-if TYPE_CHECKING:
-    from .session import Session
+
+class _Session(Protocol):
+    transaction: Transaction
+
+    def run(self, sql: str, *, meanwhile: Callable[[], bool] | None = None) -> object: ...
+
+    def disconnect(self, reason: str) -> None: ...
 
 
 class Atomic:
     """The context manager that `Session.atomic` returns."""
 
-    def __init__(self, session: Session, write: bool, meanwhile: Callable[[], bool] | None) -> None:
+    def __init__(self, session: _Session, write: bool, meanwhile: Callable[[], bool] | None) -> None:
         self._session = session
         self._writes = write
         self._meanwhile = meanwhile

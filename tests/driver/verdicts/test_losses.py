@@ -1,0 +1,160 @@
+"""Only the user ends the loss of a transaction, and our own blocks of statements are all or nothing."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import pytest
+
+from dqshell import errors
+from dqshell.commands.sql.interpreter import Interpreter
+from dqshell.driver import DatabaseConnection
+from dqshell.errors import ExitCode, Outcome, TransactionLost
+from tests.driver.simulated import BUSY, CTRL_C, LEADERSHIP_LOST, NEWEST, NOT_LEADER, SYNTAX
+from tests.driver.verdicts.test_failures import INSERT, OTHER_INSERT, SELECT, failure
+from tests.facts import Facts
+from tests.memory import console
+
+
+def expire(session):
+    session.keeper.idle.release("it was idle")
+
+
+@pytest.mark.parametrize("first", ["SAVEPOINT s", "BEGIN", ".dump", ".import FILE t", ".import FILE new", ".tables"])
+def test_the_second_half_of_a_script_is_not_applied_after_an_idle_rollback(sim, tmp_path, first):
+    (tmp_path / "rows").write_text("7\n8\n")
+    script = Interpreter(sim.session("BEGIN", INSERT), console(), keep_going=True, in_script=True)
+    expire(script.session)
+    for line in first.replace("FILE", str(tmp_path / "rows")), "SAVEPOINT s", OTHER_INSERT, "RELEASE s", "COMMIT":
+        script.run(line)
+    assert (script.failures.count, script.finish(), sim.rows) == (5, ExitCode.NOT_APPLIED, [])
+
+
+def test_a_script_that_ends_after_an_idle_rollback_has_failed(sim):
+    script = Interpreter(sim.session("BEGIN", INSERT), console(), in_script=True)
+    expire(script.session)
+    assert (script.finish(), script.console.environment.stderr.getvalue()) == (ExitCode.FAILED, Facts("not applied"))
+
+
+def test_one_transaction_around_a_script_outlasts_or_rollback(sim):
+    script = Interpreter(sim.session(), console(), one_transaction=True, in_script=True)
+    script.run(f".bail off\n{INSERT}; INSERT OR ROLLBACK INTO t VALUES (1); {OTHER_INSERT};")
+    assert (script.finish(), sim.rows) == (ExitCode.FAILED, [])
+
+
+def test_a_write_whose_transaction_expires_while_its_rows_are_shown_is_not_listed_as_applied(sim, monkeypatch):
+    sim.kind = NEWEST
+    shell = Interpreter(sim.session("BEGIN"), console())
+    monkeypatch.setattr(shell.console, "shown", lambda: expire(shell.session))
+    shell.run(f"{INSERT} RETURNING a")
+    assert shell.recent.last(1, shell.session.transaction)[0].outcome is Outcome.NOT_APPLIED
+
+
+@pytest.mark.parametrize("told_by", ["the prompt", SELECT, "BEGIN"])
+def test_a_user_who_was_told_may_begin_again(sim, told_by):
+    session = sim.session("BEGIN", INSERT)
+    session.keeper.idle.is_attended = told_by == "the prompt"
+    expire(session)
+    if told_by != "the prompt":
+        assert failure(session, told_by).message == Facts("idle", "nothing of it was applied")
+    for sql in "BEGIN", OTHER_INSERT, "COMMIT":
+        session.run(sql)
+    assert sim.rows == [2]
+
+
+@pytest.mark.parametrize(
+    ("script", "begins"),
+    [
+        (["SAVEPOINT a", "SAVEPOINT a"], True),
+        (["SAVEPOINT a", SELECT, "SAVEPOINT a"], True),
+        (["SAVEPOINT a", INSERT, "SAVEPOINT a"], False),
+        (["SAVEPOINT a", "SAVEPOINT b"], False),
+        (["SAVEPOINT a", "RELEASE a", "SAVEPOINT b"], False),
+        (["BEGIN", 'SAVEPOINT ""'], False),
+    ],
+)
+def test_a_savepoint_ends_a_loss_only_as_the_retry_of_itself(sim, script, begins):
+    session = sim.session()
+    session.limits.busy = 0
+    sim.fail(script[0], BUSY)
+    for sql in script:
+        with suppress(errors.Busy, TransactionLost):
+            session.run(sql)
+    assert (session.transaction.is_open, session.transaction.is_lost) == (begins, not begins)
+
+
+@pytest.mark.parametrize("sql", ["INSERT INTO t VALUES (?)", "INSERT INTO t SELECT ?"], ids=["joined", "one by one"])
+@pytest.mark.parametrize("end", ["idle", "or rollback"])
+def test_executemany_applies_nothing_if_its_transaction_ends_between_two_rows(sim, sql, end):
+    connection = DatabaseConnection(sim.session())
+
+    def rows():
+        yield from [(1,), (2,)]
+        if end == "idle":
+            expire(connection.session)
+        else:
+            with suppress(errors.IntegrityError):
+                connection.execute("INSERT OR ROLLBACK INTO t VALUES (1)")
+        yield (3,)
+
+    with pytest.raises(errors.OperationalError, match="rolled back"):
+        connection.executemany(sql, rows())
+    assert (sim.rows, connection.session.transaction.is_lost) == ([], end == "idle")
+
+
+# Session.atomic
+
+
+def insert_atomically(session, then=SELECT):
+    with session.atomic(write=True):
+        session.run(OTHER_INSERT)
+        session.run(then)
+
+
+@pytest.mark.parametrize("write", [False, True])
+@pytest.mark.parametrize("before", [[], ["BEGIN"]])
+def test_a_block_leaves_the_transaction_as_it_found_it(sim, before, write):
+    session = sim.session(*before)
+    with session.atomic(write=write):
+        assert session.transaction.blocks_others == (write and not before)
+        session.run(INSERT if write else SELECT)
+    assert (session.transaction.openers, session.run(SELECT).fetchall()) == (before, [(1,)] * write)
+
+
+def test_a_failed_block_is_undone_alone(sim):
+    session = sim.session("BEGIN", INSERT)
+    with pytest.raises(errors.ProgrammingError):
+        insert_atomically(session, "SELEC")
+    assert (session.transaction.openers, session.run(SELECT).fetchall()) == (["BEGIN"], [(1,)])
+
+
+@pytest.mark.parametrize(
+    ("text", "fault"),
+    [("BEGIN", BUSY), ("BEGIN", CTRL_C), (SELECT, NOT_LEADER), ("COMMIT", BUSY), ("COMMIT", LEADERSHIP_LOST)],
+)
+def test_the_loss_of_our_own_transaction_is_not_left_to_the_user(sim, text, fault):
+    session = sim.session()
+    session.limits.busy = 0
+    sim.fail(text, fault)
+    with pytest.raises(errors.OperationalError):
+        insert_atomically(session)
+    session.run(INSERT)
+    assert sim.rows == [1]
+
+
+@pytest.mark.parametrize("before", [[], ["BEGIN"]])
+@pytest.mark.parametrize(("fault", "raised"), [(SYNTAX, errors.IntegrityError), (CTRL_C, errors.Interrupted)])
+def test_a_block_that_cannot_be_undone_cannot_be_committed(sim, before, fault, raised):
+    session = sim.session(*before)
+    sim.fail("ROLLBACK", fault)
+    with pytest.raises(raised):
+        insert_atomically(session, OTHER_INSERT)
+    assert (session.transaction.is_lost, sim.is_locked, sim.rows) == (bool(before), False, [])
+
+
+def test_a_block_that_has_only_read_does_not_cost_the_transaction_if_its_end_fails(sim):
+    session = sim.session("BEGIN", INSERT)
+    sim.fail("RELEASE", SYNTAX)
+    with session.atomic(write=False):
+        session.run(SELECT)
+    assert (session.transaction.is_open, sim.count("ROLLBACK")) == (True, 0)
