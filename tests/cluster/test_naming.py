@@ -133,3 +133,9 @@ def test_a_command_that_only_looks_takes_any_beginning(fresh_cluster: ClusterFac
     [address] = fresh_cluster(1).addresses
     assert within("-s", address, "describe", address[:-1]).stdout.startswith(f"{address}|")
     assert within("-s", address, "weight", address[:-1], "5").code == 2
+
+
+def test_transfer_takes_any_unique_beginning(fresh_cluster: ClusterFactory) -> None:
+    [address] = fresh_cluster(1).addresses
+    for option in (), ("--expect-leader", "127.0"):
+        assert within("-s", address, "transfer", *option, address[:-1]).stdout == Facts(address, "leads already")
