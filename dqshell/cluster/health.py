@@ -163,7 +163,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> Itera
             yield about(node, problem)
     for node in view.nodes:
         if node.restart_reason and node.is_online:
-            yield about(node, f"must be restarted: {node.restart_reason}. {_how_to_restart(node)}")
+            yield about(node, f"must be restarted: {node.restart_reason}. {_how_to_restart(node, view)}")
     for node in view.nodes:
         if node.certificate_days is not None and node.certificate_days < 0:
             yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
@@ -210,12 +210,12 @@ def _node_problem(node: Node, view: View, max_latency: float | None, has_own_clu
     return ""
 
 
-def _how_to_restart(node: Node) -> str:
+def _how_to_restart(node: Node, view: View) -> str:
     steps = []
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
-    if node.is_leader:
+    if node.is_leader and len(view.voters) > 1:
         steps.append(f"Run `{shell_command('dqshell', 'transfer')}`.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     return " ".join(steps)
@@ -296,7 +296,9 @@ def _about_drained_members(view: View) -> Iterator[Remark]:
             continue
         is_needed = node.role == VOTER and node not in view.cut_off and not without_them.works
         text = "is drained, so it may go down"
-        if is_needed:
+        if node.drain_marker is not None and node.drain_marker.is_rolling:  # it may have restarted already
+            text = "is drained, and not back in service yet"
+        elif is_needed:
             text = "is marked as drained, but must not go down: drain or undrain it"
         if node.drain_marker is not None and node.drain_marker.has_details:
             text += f" ({node.drain_marker})"

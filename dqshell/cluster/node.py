@@ -69,7 +69,7 @@ class Node:
 
     @property
     def is_drained(self) -> bool:
-        """Whether it was drained, and has not restarted since."""
+        """Whether it has a drain marker."""
         return self.weight == DRAINED_WEIGHT and not self.is_replaced
 
     @property

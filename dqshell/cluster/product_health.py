@@ -220,10 +220,7 @@ def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) 
 def _sends_no_heartbeats(leader: Listed) -> bool:
     """Each round also stamps the leader's own row. If that is old by its own clock, no clock is to blame."""
     heartbeat = leader.state.heartbeat
-    if heartbeat is None:
-        return False
-    age_there = heartbeat.age - max(heartbeat.clock_offset, 0.0)
-    return age_there >= heartbeat.threshold
+    return heartbeat is not None and (leader.silence or 0.0) >= heartbeat.threshold
 
 
 def _about_silent_leader(leader: Listed, product: Product) -> str:

@@ -123,7 +123,7 @@ def _maintenance_gauges(view: View) -> Iterator[Gauge]:
         restarts.append((labels, bool(node.restart_reason)))
         if node.release is not None:
             releases.append(({**labels, "release": str(node.release)}, 1))
-    yield Gauge("node_drained", "Whether the node was drained, and has not restarted since.", drained)
+    yield Gauge("node_drained", "Whether the node is marked as drained.", drained)
     yield Gauge("node_needs_restart", "Whether it must be restarted.", restarts)
     yield Gauge("node_release_info", "The releases of dqlite that it may run.", releases)
 

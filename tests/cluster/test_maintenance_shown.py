@@ -74,6 +74,14 @@ def test_two_drained_voters_of_three_are_not_both_told_to_go_down():
     assert Health(cluster.view, {}, None).warnings == [Facts("must not go down")] * 2
 
 
+@pytest.mark.parametrize("count", [1, 3])
+def test_only_a_leader_with_other_voters_is_told_to_hand_over_before_its_restart(count):
+    cluster = voters(count)
+    cluster.nodes[0].restart_mark = RestartMark.CUT_RESULT
+    [problem] = Health(cluster.view, {}, None).problems
+    assert ("transfer" in problem) is (count > 1)
+
+
 @pytest.mark.mixed
 def test_a_mix_of_releases_is_shown_until_all_are_upgraded(monkeypatch):
     old, new = "1.12.0 to 1.18.1", "from 1.18.3 on"
