@@ -118,7 +118,6 @@ class SimulatedCluster:
 
     requests  each SQL text, OPEN and DUMP that was sent, with the node that got it
     down      the nodes that cannot be reached
-    behind    for nodes that lag, how many more copies of a database show none of its tables
     """
 
     def __init__(self, directory: Path) -> None:
@@ -128,7 +127,6 @@ class SimulatedCluster:
         self.leader = N1
         self.requests: list[tuple[str, str]] = []
         self.down: set[str] = set()
-        self.behind: dict[str, int] = {}
         self.weights: dict[str, int] = {}
         self.clock = Clock()
         self.told = Told()
@@ -362,9 +360,6 @@ class _Stream:
         content = b""
         if (cluster.directory / name).exists():
             content = repr(cluster.connect(name).execute("SELECT name FROM sqlite_master").fetchall()).encode()
-            if cluster.behind.get(self._address):
-                cluster.behind[self._address] -= 1
-                content = b"[]"
         elif cluster.kind is NEWEST:
             return Failure(1002, "database does not exists")
         content += bytes(-len(content) % 8)

@@ -32,6 +32,7 @@ from ..node.exchange import Patience
 from ..quirks.many_parameters import with_values
 from ..quirks.refusals import check_statement, holds_anyway, spills
 from ..quirks.releases import COUNTS_IN_A_BYTE, HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL
+from ..routing.member_releases import check_members
 from ..routing.reply import ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
@@ -182,6 +183,7 @@ class Sender:
             state.commits.check_node(connection)
         if not state.unsafe:
             check_statement(statement, state.link.kind)
+            check_members(statement, connection, state.link.kind, state.link.network)
         if statement.pragma is not None:
             state.foreign_keys.check_pragma(connection, *statement.pragma, state.transaction.is_open)
 

@@ -122,7 +122,6 @@ class Transaction:
         self.lock = Lock.NONE
         self.has_changes = False
         self.began = 0.0
-        self.only_adds_to = ""
         self.unbegun = self.undone = ""
         self._is_connected = False
         self._failed_savepoint: str | None = None
