@@ -256,7 +256,10 @@ class Executor:
                 raise error.amended(Effect.INCOMPLETE_RESULT) from None
             raise
         except SeenEnough:
-            self._skip_rest(result)
+            try:
+                self._skip_rest(result)
+            except Interrupted as error:
+                raise error.amended(Effect.INCOMPLETE_RESULT) from None
             raise
         finally:
             result.close()
