@@ -77,6 +77,11 @@ class Suspending:
                 while self._asked and not keeper.store_result():
                     if monotonic() - self._asked > _QUIET:
                         self._explain_delay()
+                if self._asked and keeper.release_snapshot("dqshell was suspended"):
+                    self._notice(
+                        "the open transaction was rolled back, because a suspended reader can crash the node. It had "
+                        "only read, so it begins again by itself if nobody writes in the meantime"
+                    )
         except Cancelled:
             interrupts.note()  # for the statement
             return "the wait for the result was interrupted"

@@ -127,7 +127,7 @@ class Keeper:
     @property
     def is_reading(self) -> bool:
         """Whether the session endangers its node for as long as nothing happens."""
-        return self._has_unread_results
+        return self._has_unread_results or self.idle.holds_snapshot
 
     def store_result(self) -> bool:
         """Read on for a moment, inside `with`. Returns whether nothing more will arrive. Raises OSError, Cancelled."""
@@ -138,6 +138,13 @@ class Keeper:
             except Error:  # the program meets the same error when it gets there
                 return True
         return not self._has_unread_results
+
+    def release_snapshot(self, reason: str) -> bool:
+        """Make a transaction that has only read give up its snapshot, inside `with`. Returns whether there was one."""
+        if self._has_unread_results or not self.idle.holds_snapshot:
+            return False
+        self.idle.release(reason)
+        return True
 
     def restart_clock(self) -> None:
         """Watch what is open now. Call it after each statement, and after a change of the limits."""

@@ -1,0 +1,106 @@
+"""Ctrl-Z in a real shell: the node survives what others write meanwhile, and `fg` goes on."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.aftermath.check import write_pages
+from tests.cli.program import command
+from tests.cli.test_readers import fill, lasting
+from tests.facts import Facts
+from tests.repl.terminal import CTRL_C, ENTER, Terminal
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from dqshell.sandbox.local import Sandbox
+    from tests.conftest import ClusterFactory
+
+pytestmark = pytest.mark.servers(since="1.18.2")
+
+CTRL_Z = "\x1a"
+DQSHELL = shlex.join(command("d", "-f", "list"))
+
+
+@pytest.fixture
+def node(fresh_cluster: ClusterFactory) -> Sandbox:
+    return fill(fresh_cluster(1))
+
+
+@pytest.fixture
+def shell(node: Sandbox, tmp_path: Path) -> Iterator[Terminal]:
+    variables = {"DQSHELL_SERVERS": node.addresses[0], "HISTFILE": "", "PS1": "$ "}
+    with Terminal(home=tmp_path, program=["bash", "--norc"], columns=400, **variables) as terminal:
+        yield terminal
+
+
+def suspend(shell: Terminal) -> None:
+    before = shell.received.count("Stopped")
+    shell.type(CTRL_Z)
+    shell.wait_for(lambda: shell.received.count("Stopped") > before, "a stopped job")
+
+
+def test_a_transaction_that_has_read_goes_on_only_if_nobody_has_written(node: Sandbox, shell: Terminal) -> None:
+    shell.type(DQSHELL + ENTER)
+    shell.run("BEGIN; SELECT min(n) FROM t;")
+    suspend(shell)
+    shell.type("fg" + ENTER)
+    assert shell.run("SELECT min(n) FROM t;") == ["1"]
+    suspend(shell)
+    write_pages(node, "d")
+    shell.type("fg" + ENTER)
+    assert " ".join(shell.run("SELECT min(n) FROM t;")) == Facts("suspended", "ROLLBACK")
+
+
+def test_a_transaction_that_has_written_stays(shell: Terminal) -> None:
+    shell.type(DQSHELL + ENTER)
+    shell.run("BEGIN; SELECT min(n) FROM t; INSERT INTO t VALUES (0, '');")
+    suspend(shell)
+    shell.type("fg" + ENTER)
+    assert shell.run("COMMIT; SELECT min(n) FROM t;") == ["0"]
+
+
+def test_in_the_pager(node: Sandbox, shell: Terminal) -> None:
+    shell.type(DQSHELL + ENTER)
+    shell.run("BEGIN;")
+    shell.type(lasting(1.5) + ENTER)
+    shell.expect("4800")
+    suspend(shell)
+    write_pages(node, "d")
+    shell.type("fg" + ENTER)
+    shell.wait_for(lambda: shell.lines[-1] == ":", "the pager")
+    shell.type("q")
+    shell.clear()
+    assert shell.run("COMMIT; SELECT min(n) FROM t;") == ["1"]
+
+
+def test_a_script_shows_every_row_afterwards(node: Sandbox, shell: Terminal, tmp_path: Path) -> None:
+    rows = tmp_path / "rows"
+    shell.type(f"{DQSHELL} {shlex.quote(lasting(1.5))} >rows{ENTER}")
+    shell.wait_for(lambda: rows.exists() and rows.stat().st_size > 0, "a row")
+    suspend(shell)
+    write_pages(node, "d")
+    shell.type("fg; echo code $?" + ENTER)
+    shell.expect("code 0")
+    assert all(int(line) == number for number, line in enumerate(rows.read_text().split(), 4711))
+
+
+def test_an_endless_result_is_never_suspended(shell: Terminal) -> None:
+    shell.type(DQSHELL + ENTER)
+    shell.prompt()
+    shell.type(lasting(600) + ENTER)
+    shell.expect("4800")
+    shell.type(CTRL_Z)
+    shell.expect("will be suspended")
+    shell.type(CTRL_C)
+    shell.wait_for(lambda: "not suspended" in shell.received and shell.lines[-1] == ":", "the pager")
+    shell.type("q")
+    shell.expect("in the background")
+    shell.clear()
+    shell.type(CTRL_Z)
+    shell.expect("still being discarded")
+    assert shell.run("SELECT 6 * 7;") == ["42"]
