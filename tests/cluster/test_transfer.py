@@ -352,6 +352,11 @@ def test_leadership_that_goes_elsewhere_is_noticed_at_once(fresh_cluster: Cluste
     )
 
 
+def retries(heard: Notices) -> list[str]:
+    """The notices, but for the one that newer servers get if no database is known."""
+    return [line for line in heard.heard if not line.startswith("not checked")]
+
+
 def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it_is(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -361,11 +366,11 @@ def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it
     leader, _ = carry_out_somewhere(planned, target, heard)
     assert leads(leader)
     assert leader not in (planned.leader.address, planned.next_leader.address)
-    assert heard.heard == []
+    assert retries(heard) == []
     planned = misled(cluster)
     carry_out_there(planned, target, heard)
     assert leads(planned.next_leader.address)
-    assert [line.rpartition("; ")[2] for line in heard.heard] == ["trying again"]
+    assert [line.rpartition("; ")[2] for line in retries(heard)] == ["trying again"]
 
 
 @pytest.mark.parametrize("carry", [carry_out_somewhere, carry_out_there])
@@ -382,7 +387,7 @@ def test_the_time_without_a_leader_is_that_of_all_attempts(
 
     monkeypatch.setattr("dqshell.cluster.transfer.hand_over", taken_back)
     _, gap = carry(planned, Target(cluster.addresses, Network()), heard)
-    assert len(heard.heard) == 1
+    assert len(retries(heard)) == 1
     assert gap is not None
     assert gap > 2000
 
