@@ -14,7 +14,7 @@ from functools import cached_property
 from ..cluster.quorum import majority
 from ..driver import VOTER
 from ..storage.configuration import StoredMember
-from ..storage.damage import Finding, entries
+from ..storage.damage import DELETED, Finding, entries
 from ..storage.description import DataDirectory
 from ..storage.names import META, METADATA, closed_segments, snapshot_in
 from ..storage.start import Start, predict_start
@@ -107,9 +107,10 @@ class Diagnostician:
         if self._is_needed:
             remedy = f"Do not start this node, and keep its data: there is no majority without it. To {goal}:"
         else:
+            release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
                 "Do not start this node. If the others have a leader, remove it from the cluster, delete its data, and "
-                f"add it as a new one. If not, run this to {goal}:"
+                f"add it as a new one{release}. If not, run this to {goal}:"
             )
         return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
 
@@ -145,7 +146,7 @@ class Diagnostician:
         if finding.file in METADATA:
             return self._diagnose_metadata(finding)
         if snapshot_in(finding.file):
-            return self._diagnose_snapshot(finding)
+            return self._diagnose_deleted(finding) if finding.kind == DELETED else self._diagnose_snapshot(finding)
         if finding.kind in ("gap", "behind", "unreadable"):
             return self._give_up(finding)
         if finding.file.startswith("open-"):
@@ -202,6 +203,15 @@ class Diagnostician:
         others = "the log has" if directory.is_whole else "an older snapshot and the log have"
         means = f"{self._verdict} But {others} the same data."
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
+
+    def _diagnose_deleted(self, finding: Finding) -> Diagnosis:
+        means = "The node does not start with any release. dqlite before 1.18.3 cannot delete a database."
+        as_damaged = self._diagnose_snapshot(finding)
+        if as_damaged.is_loss:
+            return self._give_up(finding, means)
+        # The log still has the deletion, so the old release would ruin its next snapshot, too.
+        remedy = f"Stop the node if it runs. {as_damaged.remedy} Then start it with dqlite 1.18.3 or later."
+        return Diagnosis(finding, f"{means} The other files have the same data.", remedy, moves=as_damaged.moves)
 
     def _diagnose_closed_segment(self, finding: Finding) -> Diagnosis:
         [segment] = closed_segments([finding.file])

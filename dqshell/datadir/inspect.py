@@ -11,7 +11,7 @@ from ..cluster.quorum import majority
 from ..driver import VOTER
 from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ..storage.configuration import StoredMember
-from ..storage.damage import Finding
+from ..storage.damage import DELETED, Finding
 from ..storage.description import DataDirectory, Position, Snapshot
 from ..storage.directory import read_directory
 from ..storage.files import Folder
@@ -24,6 +24,7 @@ from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, owner_of, product_of, steady, why_running
 from .data_places import DataPlace
 from .database_copies import Copies
+from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 
 _SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
@@ -63,9 +64,9 @@ def inspect(
         sizes: SizeCollector = copies
         if reason:
             sizes = SizeCollector()
-            directory = read_directory(files, sizes)
+            directory = read_directory(files, sizes, to_start=True)
         else:
-            directory = read_and_check(files, copies, progress)
+            directory = read_and_check(files, copies, progress, to_start=True)
         member = own_member(directory, owner)
         diagnostician = Diagnostician(directory, member, place.shown)
         damage = diagnostician.diagnose_all()
@@ -74,13 +75,18 @@ def inspect(
     damage += check_app_files(directory, member, place.shown)
     notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
+    by_release: list[tuple[Diagnosis, bool]] = []
+    if not any(finding.kind == DELETED for finding in directory.damage):  # otherwise, its remedy names the release
+        by_release += check_deletions(directory, library)
     if directory.snapshot:
         compresses = product_of(owner, directory, place.shown, cluster).compresses
-        for diagnosis, is_fatal in check_format(directory.snapshot, library(), compresses):
-            if is_fatal:
-                damage.append(diagnosis)
-            else:
-                notes.append(diagnosis)
+        by_release += check_format(directory.snapshot, library(), compresses)
+    for diagnosis, is_fatal in by_release:
+        if is_fatal:
+            damage.append(diagnosis)
+            start = Start(diagnosis.finding.file)
+        else:
+            notes.append(diagnosis)
     running: bool | None = bool(reason)
     if place.path:
         notes += _check_free_space(directory)
@@ -108,14 +114,14 @@ def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator
         yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
 
 
-def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> DataDirectory:
+def read_and_check(files: Folder, copies: Copies, progress: ReportProgress, *, to_start: bool = False) -> DataDirectory:
     """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one, and
-    a note for what was not checked.
+    a note for what was not checked. `to_start`: as for `read_directory`.
 
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
     databases: pages of one end up in the snapshot of another. Raises OSError.
     """
-    directory = read_directory(files, copies)
+    directory = read_directory(files, copies, to_start=to_start)
     if _has_only_open_segments(directory) and not directory.damage:
         directory.damage.append(
             Finding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")

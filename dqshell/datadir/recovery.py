@@ -15,7 +15,7 @@ from ..errors import Error, InterfaceError
 from ..products import PLAIN, Product
 from ..products.facts import Recovered, Tables
 from ..storage.configuration import StoredMember
-from ..storage.description import DataDirectory
+from ..storage.description import DataDirectory, Position
 from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
 from ..system.log import Logger
@@ -27,6 +27,7 @@ from .app_files import JOIN, address_line, belongs_to_app, new_app_files
 from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .database_copies import Copies
+from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
@@ -144,7 +145,7 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
-        directory = read_and_check(place.files, copies, progress)
+        directory = read_and_check(place.files, copies, progress, to_start=True)
         tables, names = _product_tables(copies, owner)
     own = own_member(directory, owner)
     id = own.id if own else owner.id
@@ -218,8 +219,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     for home, odd in zip(homes, find_odd_entries([home.directory for home in homes]), strict=True):
         if odd:
             home.directory.damage.append(odd)
-    # Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
-    source = max(homes, key=lambda home: (home.directory.has_all_pages, home.has_sound_databases, age(home.directory)))
+    source = max(homes, key=_merit)
     if not source.directory.last.index:
         raise Error(f"{source.shown} has no entry and no snapshot: it is not a data directory, or its node is new")
     if not source.directory.has_all_pages:
@@ -231,6 +231,16 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     if not source.directory.members:
         raise Error(f"{source.shown} does not say who the members are")
     return source
+
+
+def _merit(home: Home) -> tuple[bool, bool, Position, bool]:
+    """What makes a directory the better source, the most important first.
+
+    Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
+    """
+    directory = home.directory
+    has_deleted_pages = any(snapshot.half_deleted for snapshot in directory.snapshots)
+    return directory.has_all_pages, home.has_sound_databases, age(directory), not has_deleted_pages
 
 
 def _new_members(kept: Sequence[StoredMember], moving: Mapping[int, str], voter: int) -> tuple[StoredMember, ...]:
@@ -305,6 +315,9 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
         for diagnosis, is_fatal in check_format(snapshot, library(), recovery.product.compresses):
             if is_fatal:
                 obstacles.append(f"libdqlite on this machine cannot load {snapshot.file}: {diagnosis.finding.what}")
+    for diagnosis, _ in check_deletions(directory, library):
+        finding = diagnosis.finding
+        obstacles.append(f"{finding.file or recovery.source.shown}: {finding.what}. {diagnosis.means}")
     return obstacles
 
 

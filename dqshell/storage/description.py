@@ -39,6 +39,8 @@ class Snapshot:
     sound: bool = False  # neither file is damaged
     has_meta: bool = True  # nodes ignore a snapshot without its second file
     headers: Mapping[str, bytes] = field(default_factory=dict)  # that of each database
+    deleted: list[str] = field(default_factory=list)  # the databases whose header says that they have no pages
+    half_deleted: list[str] = field(default_factory=list)  # those of them that have further pages all the same
 
 
 @dataclass
@@ -60,6 +62,7 @@ class DataDirectory:
     damage: list[Finding] = field(default_factory=list)
     notes: list[Finding] = field(default_factory=list)  # facts that are no damage
     holed: set[str] = field(default_factory=set)  # the databases with pages that no transaction has written
+    deleted: list[str] = field(default_factory=list)  # the databases that are deleted after the last entry
     is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed
 
     @property

@@ -9,10 +9,10 @@ from dataclasses import replace
 from .chain import chain
 from .configuration import MOST, decode_configuration, decode_snapshot_meta
 from .contents import fingerprint
-from .damage import CutOff, Damaged, Finding, finding
+from .damage import DELETED, CutOff, Damaged, Finding, finding
 from .description import DataDirectory, Position, Snapshot
 from .files import Folder, HeldFolder
-from .header import HEADER_SIZE, is_older
+from .header import HEADER_SIZE, is_older, page_count
 from .left_out import LogComparison
 from .log import LogReader
 from .metadata import decode_metadata
@@ -36,11 +36,14 @@ from .segments import BARRIER, COMMAND, CONFIGURATION, Entry, read_command
 from .source import ByteSource
 
 
-def read_directory(files: Folder | str, collector: Collector | None = None) -> DataDirectory:
+def read_directory(files: Folder | str, collector: Collector | None = None, *, to_start: bool = False) -> DataDirectory:
     """Read and check everything. The `collector` gets the pages of all databases, up to the last entry.
 
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
     OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
+
+    `to_start`: a node is to start from these files. A snapshot that no release loads then counts as damaged, even if
+    its data can be read.
     """
     if isinstance(files, str):
         files = Folder(files)
@@ -49,7 +52,7 @@ def read_directory(files: Folder | str, collector: Collector | None = None) -> D
     # A stale segment is noticed only after some of its pages were passed on. So read everything again without it.
     while True:
         try:
-            return _DirectoryReader(files, _FirstPages(collector), stale).read()
+            return _DirectoryReader(files, _FirstPages(collector), stale, to_start).read()
         except _Stale as error:
             stale[error.file] = error.why
             collector.restart()
@@ -72,11 +75,17 @@ class _FirstPages(Collector):
     def __init__(self, collector: Collector) -> None:
         self.collector = collector
         self.pages: dict[str, bytes] = {}  # the latest header of each database
+        self.longer: set[str] = set()  # the databases of which it has seen more than the first page
         self.is_watching = False  # the pages come from an open segment, which may be stale
         self.went_back = False  # while it was watching, a header was older than the one before
         self.is_wanted = False  # by the collector: the first page that comes next
 
+    def deleted(self) -> list[str]:
+        """The databases that are deleted by now."""
+        return [database for database, header in self.pages.items() if not page_count(header)]
+
     def restart(self) -> None:
+        self.longer.clear()
         self.pages.clear()
         self.collector.restart()
 
@@ -87,6 +96,7 @@ class _FirstPages(Collector):
         if number == 1:
             self.is_wanted = self.collector.wants(database, number)
             return True
+        self.longer.add(database)
         return self.collector.wants(database, number)
 
     def take(self, database: str, number: int, page: bytes) -> None:
@@ -102,11 +112,12 @@ class _FirstPages(Collector):
 class _DirectoryReader:
     """One attempt to read a directory. Its steps fill in `directory`."""
 
-    def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str]) -> None:
+    def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str], to_start: bool) -> None:
         self.files = files
         self.directory = DataDirectory(files)
         self.collector = collector
         self.stale = stale  # the open segments to leave out, each with the reason
+        self.to_start = to_start
         self.names = files.names()
         self.covered = 0  # the index up to which a snapshot contains everything
 
@@ -114,6 +125,7 @@ class _DirectoryReader:
         self.read_metadata()
         self.read_snapshots()
         strays = self.read_log()
+        self.directory.deleted = self.collector.deleted()
         self.check_term()
         self.check_incomplete_snapshots()
         self.compare_other_files(strays)
@@ -214,10 +226,26 @@ class _DirectoryReader:
         except (Damaged, OSError) as error:
             self.damaged(name.file, error)
             sound = False
-        headers = dict(self.collector.pages) if collector is self.collector else {}
-        return Snapshot(
-            name.file, size, name.term, name.index, configuration, compressed, wal, sound, has_meta, headers
-        )
+        snapshot = Snapshot(name.file, size, name.term, name.index, configuration, compressed, wal, sound, has_meta)
+        if collector is self.collector:
+            return self.with_databases(snapshot)
+        return snapshot
+
+    def with_databases(self, snapshot: Snapshot) -> Snapshot:
+        """Add what the collector has just seen of a snapshot's databases.
+
+        Releases up to 1.18.2 load a deleted database only from a WAL (vfs.c, VfsRestore). Later ones load it only if it
+        has a single page, because SQLite's check finds the others unused (fsm.c, restoreDatabase).
+        """
+        deleted = self.collector.deleted()
+        half_deleted = [database for database in deleted if database in self.collector.longer]
+        sound = snapshot.sound
+        if self.to_start and sound and half_deleted and not snapshot.wal:
+            what = f"it has the pages of the deleted database {half_deleted[0]!r}"
+            self.directory.damage.append(Finding(snapshot.file, DELETED, what))
+            sound = False
+        headers = dict(self.collector.pages)
+        return replace(snapshot, sound=sound, headers=headers, deleted=deleted, half_deleted=half_deleted)
 
     def read_log(self) -> Sequence[ClosedSegment]:
         """Read the log. Returns the segments that overlap it."""
