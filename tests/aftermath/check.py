@@ -41,6 +41,7 @@ TABLE = "aftermath"  # the check's own, which stays in the database
 PAGES = 10_000
 _PAGES_AT_ONCE = 500
 _SNAPSHOT_AFTER = 128  # changes; as many stay in the log
+_SNAPSHOT_OVERDUE = 2048  # changes; twice as many as libdqlite waits for by itself
 _PATIENCE = 30.0  # seconds for each step, in which a busy machine may also cost an election
 _MEMORY = "/dev/shm"
 
@@ -124,12 +125,14 @@ def _take_snapshots(cluster: Sandbox, database: str) -> None:
         roles = client.roles()
         waiting = {node: newest_snapshot(node) for node in cluster.nodes if roles.get(node.id) == VOTER}
         deadline = time.monotonic() + _PATIENCE
+        written = 0
         while waiting := {node: index for node, index in waiting.items() if newest_snapshot(node) == index}:
             demand_alive(cluster)
-            if time.monotonic() > deadline:
+            if time.monotonic() > deadline and written > _SNAPSHOT_OVERDUE:
                 raise Damage(f"{' and '.join(node.address for node in waiting)} took no snapshot")
-            for _ in range(16):
+            for _ in range(32):
                 _write_a_page(client)
+                written += 1
             time.sleep(0.02)  # a snapshot is written in the background
 
     on_leader(cluster, database, write, "write until a snapshot")

@@ -15,6 +15,8 @@ from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.peers.conftest import Member, demand_lxd, form_lxd_cluster, lxd_daemon
+from tests.twin.campaign import all_scenes
+from tests.twin.scene import SOUND, judge
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -77,8 +79,13 @@ def test_go_dqlite(size: int, most: int, go_node: GoNode, processes: dict[str, P
         assert roles(way) == before, done
 
 
-@pytest.mark.parametrize(("size", "most"), SIZES)
-def test_lxd(size: int, most: int, processes: dict[str, Popen[bytes]], tmp_path: Path) -> None:
+def test_lxd_with_a_stand_by_and_slow_shutdowns_stays_online() -> None:
+    report = judge(all_scenes()["lxd/4/brief/rolling-restart"])
+    assert report.verdict == SOUND, str(report)
+
+
+def test_lxd_with_three_members(processes: dict[str, Popen[bytes]], tmp_path: Path) -> None:
+    size, most = SIZES[0]
     demand_lxd()
     with ExitStack() as stack:
         port = stack.enter_context(reserved_ports())

@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 from itertools import count
 from typing import TYPE_CHECKING
 
+from dqshell.errors import SandboxError
 from dqshell.sandbox.starting import start_nodes
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure
@@ -91,9 +92,12 @@ class Application:
     def check_restart(self) -> None:
         """Raise Damage unless all nodes start again, and have all that was confirmed."""
         cluster = self._cluster
-        for node in cluster.nodes:  # all at once, so that none can mend another
-            cluster.stop(node.number)
-        start_nodes(cluster, cluster.nodes)
+        try:
+            for node in cluster.nodes:  # all at once, so that none can mend another
+                cluster.stop(node.number)
+            start_nodes(cluster, cluster.nodes)
+        except SandboxError as error:
+            raise check.Damage(error.message) from error
         check.compare_voters(cluster, DATABASE)
         rows = check.on_leader(cluster, DATABASE, lambda client: client.query("SELECT id FROM events"), "read")
         if lost := self._confirmed - {number for (number,) in rows}:

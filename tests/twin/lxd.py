@@ -84,7 +84,7 @@ ACTS = [rolling_restart, drain]
 
 
 def scenes() -> Iterator[Scene]:
-    for product, size, pace, act in combinations((LXD, INCUS), (3, 4, 5), PACES, ACTS):
+    for product, size, pace, act in combinations((LXD, INCUS), (2, 3, 4, 5), PACES, ACTS):
         name = f"{product.name}/{size}/{pace}/{act.__name__.replace('_', '-')}"
         yield Scene(name, partial(_play, product, size, PACES[pace], act))
 

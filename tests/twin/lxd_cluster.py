@@ -132,7 +132,8 @@ class Cluster:
 
     def wait_until_settled(self) -> None:
         wait_for(lambda: not self.offline(), "members stay offline")
-        wait_for(lambda: len(self.with_role("database")) >= 3, "there are fewer than three voters")
+        voters = 3 if len(self.members) > 2 else 1
+        wait_for(lambda: len(self.with_role("database")) >= voters, "a voter is missing")
 
     def keep_writing(self, ended: threading.Event) -> None:
         """Create profiles, through each member in turn."""

@@ -1,0 +1,25 @@
+"""A short version of `./dev soak --twin`. That of the scenes with LXD is in tests/peers/test_rolling_restart.py."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from . import clients
+from .campaign import all_scenes
+from .scene import SOUND, Scene, judge
+
+pytestmark = pytest.mark.mixed
+
+
+@pytest.mark.parametrize("name", ["upgrade/trixie-forky/ooN/tour", "upgrade/trixie-forky/dnN/tour"])
+def test_no_command_harms_a_cluster_during_its_upgrade(name: str) -> None:
+    report = judge(all_scenes()[name])
+    assert report.verdict == SOUND, str(report)
+
+
+def test_three_clients_make_large_commits_at_once() -> None:
+    jobs = [[clients.Job("update", uses_library)] * 2 for uses_library in (False, False, True)]
+    report = judge(Scene("large commits", partial(clients.play, "forky", 5000, jobs)))
+    assert report.verdict == SOUND, str(report)
