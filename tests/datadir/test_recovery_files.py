@@ -59,7 +59,7 @@ def test_members_have_the_names_that_the_applications_database_gives_them(tmp_pa
 
 @pytest.mark.parametrize("step", ["read_and_check", "new_app_files", "recover_log"])
 def test_who_may_not_read_is_told_to_use_sudo(tmp_path, monkeypatch, step):
-    def deny(*_):
+    def deny(*_, **__):
         raise PermissionError(errno.EACCES, "Permission denied")
 
     directory = data(tmp_path, "data")
