@@ -128,11 +128,10 @@ def _make_test_write(database: str, target: Target, listener: Listener) -> tuple
 
 
 def _raise_version(session: Session) -> tuple[int, Shape]:
-    session.run("BEGIN IMMEDIATE")
-    [row] = session.run(SHAPE).fetchall()
-    version = next_version(row)
-    session.run(f"PRAGMA schema_version = {version}")
-    session.run("COMMIT")
+    with session.atomic(write=True):
+        [row] = session.run(SHAPE).fetchall()
+        version = next_version(row)
+        session.run(f"PRAGMA schema_version = {version}")
     return version, Shape.from_row(row)
 
 

@@ -7,6 +7,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from time import monotonic
 
 from ..driver import Connection, Listener, Network
+from ..driver.node.cut_results import is_discarding
 from ..driver.node.restart_marker import RestartMark, set_mark
 from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
 from ..errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
@@ -38,8 +39,8 @@ def must_not_lead_again(address: str, network: Network) -> bool:
 def database_to_lock(view: View, network: Network, policy: Policy) -> str:
     """The database for `between_writes`; "" for none. It is only one, or its writers would wait for those of others."""
     assert view.leader is not None
-    # A new connection may be what ends a leader that must be restarted (see releases.DIES_OF_READERS).
-    if not policy.awaits_writes or view.leader.restart_reason:
+    # A new connection may be what ends a leader that is known to have an old reader (see releases.DIES_OF_READERS).
+    if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
         return ""
     return next(iter(known_databases(view, network, policy)), "")
 

@@ -38,10 +38,9 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
         with target.session(database, listener, readonly=readonly, create=False) as session:
             session.limits.statement = target.wait  # a leader with a full disk may never answer
             begun = monotonic()
-            session.run("BEGIN IMMEDIATE")
-            [(version,)] = session.run("PRAGMA user_version").fetchall()
-            session.run(f"PRAGMA user_version = {version!r}")
-            session.run("COMMIT")
+            with session.atomic(write=True):
+                [(version,)] = session.run("PRAGMA user_version").fetchall()
+                session.run(f"PRAGMA user_version = {version!r}")
         _log.info("the test write to %r has succeeded", database)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
