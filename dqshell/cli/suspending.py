@@ -4,7 +4,7 @@
     nothing, or an older server         nothing
     a result                            its rest goes into the temporary file, and is shown after `fg`
     a transaction that has only read    it gives up its snapshot, as when it is idle
-    a result that is being discarded    a script finishes that; the prompt, which has no limit for it, does not stop
+    a result that is being discarded    the program does not stop, and says so
 
 The handler may run in the middle of anything. So it leaves a session alone while that is in use, and writes its
 messages without the console's buffers.

@@ -239,7 +239,8 @@ def keeps_a_cursor():
 
 def leaves_it_to_a_thread():
     keeps_a_cursor()
-    threading.Timer(0.1, kept[0].fetchall).start()
+    time.sleep(0.15)
+    threading.Thread(target=kept[0].fetchall, daemon=False).start()
 
 if __name__ == "__main__":
     context = multiprocessing.get_context(METHOD)
@@ -247,7 +248,10 @@ if __name__ == "__main__":
         with context.Pool(1) as pool:  # its end kills the worker
             pool.apply(globals()[WORK])
     else:
-        context.Process(target=globals()[WORK]).start()
+        worker = context.Process(target=globals()[WORK])
+        starter = threading.Thread(target=worker.start, daemon=True)  # as when a pool replaces a worker
+        starter.start()
+        starter.join()
 """
 
 

@@ -36,6 +36,7 @@ def shell(node: Sandbox, tmp_path: Path) -> Iterator[Terminal]:
     variables = {"DQSHELL_SERVERS": node.addresses[0], "HISTFILE": "", "PS1": "$ "}
     with Terminal(home=tmp_path, program=["bash", "--norc"], columns=400, **variables) as terminal:
         yield terminal
+        node.kill(1)  # otherwise dqshell would go on discarding after its terminal was closed
 
 
 def suspend(shell: Terminal) -> None:
@@ -104,3 +105,10 @@ def test_an_endless_result_is_never_suspended(shell: Terminal) -> None:
     shell.type(CTRL_Z)
     shell.expect("still being discarded")
     assert shell.run("SELECT 6 * 7;") == ["42"]
+
+
+def test_a_script_that_discards_is_not_suspended(shell: Terminal) -> None:
+    shell.type(f"{DQSHELL} {shlex.quote(lasting(600))} | head -n 1{ENTER}")
+    shell.expect("discarding rows")
+    shell.type(CTRL_Z)
+    shell.expect("not suspended")

@@ -90,6 +90,7 @@ class _Rest:
         self._is_explained = False
         self._is_recalled = Event()  # tells the thread to stop
         self._reading = Lock()  # held by the thread
+        _unfinished.add(self)
 
     def finish(self) -> None:
         """Discard the results, or leave that to a thread, and close the socket.
@@ -168,6 +169,7 @@ class _Rest:
 
     def _close(self) -> None:
         self._connection.close_socket()
+        _unfinished.discard(self)
         _tell(self._listener.discarding, "")
 
     # In the background.
@@ -276,12 +278,13 @@ class _Rest:
         return f"{restart}. If it does not stop, use kill -9; no committed data is lost"
 
 
-_in_background: set[_Rest] = set()
+_unfinished: set[_Rest] = set()
+_in_background: set[_Rest] = set()  # those of them that have a thread
 
 
 def is_discarding() -> bool:
-    """Whether a thread is discarding a result."""
-    return bool(_in_background)
+    """Whether a result is being discarded."""
+    return bool(_unfinished)
 
 
 def finish_discarding() -> None:

@@ -174,8 +174,8 @@ class Keeper:
             else:
                 is_due = self.idle.is_due()
             _watcher.remove(self)
-            if self.idle.is_at_stake or (self._has_unread_results and not self._is_stuck):
-                _watcher.add(self, is_reading=self._has_unread_results and not self._is_stuck)
+            if self.idle.is_at_stake or self._has_unread_results:
+                _watcher.add(self, is_reading=self._has_unread_results)
             else:
                 self.idle.watch_others()  # the transaction may have ended since the call above
             if is_due:
@@ -325,6 +325,8 @@ def _is_worker() -> bool:
 
 def _is_last_thread() -> bool:
     """Whether the process waits only for this thread before it ends."""
+    if threading.main_thread().is_alive():  # it is a daemon if one has forked the process
+        return False
     waited_for = [thread for thread in threading.enumerate() if thread.is_alive() and not thread.daemon]
     return waited_for == [threading.current_thread()]
 
