@@ -203,7 +203,7 @@ def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) 
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
     leader = next((member for member in found.members if is_same(member, view.leader)), None)
     if leader is not None and _sends_no_heartbeats(leader):
-        return f"{they_answer}, but {_about_silent_leader(leader, found.product)}"
+        return f"{they_answer}, but {_about_silent_leader(leader, found.product, view)}"
     offset = _latest_heartbeat(members).clock_offset
     if abs(offset) < _CLOCKS_DIFFER:
         return (
@@ -223,10 +223,13 @@ def _sends_no_heartbeats(leader: Listed) -> bool:
     return heartbeat is not None and (leader.silence or 0.0) >= heartbeat.threshold
 
 
-def _about_silent_leader(leader: Listed, product: Product) -> str:
+def _about_silent_leader(leader: Listed, product: Product, view: View) -> str:
     """LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
     They read that copy when they start, and do not notice a vote that they get in dqlite alone."""
-    cure = f"Unless it was elected only seconds ago, restart {product.title} on {leader.name}"
+    condition = "Unless it was elected only seconds ago"
+    if len(view.voters) == 1:
+        condition = "If a drain has lent it the vote, undrain the other member. Otherwise"
+    cure = f"{condition}, restart {product.title} on {leader.name}"
     if product.home:  # which tells how it is installed
         cure += f". There, run: {product.service(product.home).restart}"
     return (

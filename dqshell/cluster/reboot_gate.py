@@ -10,12 +10,19 @@ again once the node has its drain marker. Of two machines, the later one then fi
 from __future__ import annotations
 
 from collections.abc import Iterator
+from time import monotonic
 
 from ..errors import Refused
+from ..system.interrupts import sleep
 from ..system.shell_command import shell_command
+from ..wording import listed
+from . import product_members
 from .administrator import Administrator, still_present
+from .application import ROUNDS
 from .drain import perhaps_shutting_down
 from .quorum import Member
+
+_POLL = 0.5  # seconds
 
 
 def check_the_others(admin: Administrator, node: Member) -> None:
@@ -39,6 +46,36 @@ def check_once_marked(admin: Administrator, node: Member) -> None:
     if still_present(admin.known_members(), node.id, node.address).marker is None:
         advice = "Start it, and try again. If it does not start, drain it without --strict."
         raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
+    if not any(one.product_state and one.product_state.heartbeat for one in admin.view.nodes):
+        return
+    planned_for = _positions(admin)
+    _wait_for_heartbeats(admin, node)
+    admin.survey()
+    check_the_others(admin, node)
+    if _positions(admin) != planned_for:
+        raise _refusal(node, "the roles or the leader have just changed", "Try again.")
+
+
+def _positions(admin: Administrator) -> list[tuple[int, int, bool]]:
+    return [(member.id, member.role, member.leads) for member in admin.view.members()]
+
+
+def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
+    """Wait until each other member has answered a new heartbeat. Raises Refused.
+
+    After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
+    """
+    begun = monotonic()
+    unheard = {member.address for member in admin.view.members() if member.id != node.id}
+    admin.listener.notice("waiting until the other members have answered the application's next heartbeat")
+    while unheard:
+        sleep(_POLL)
+        waited = monotonic() - begun
+        if waited > max(admin.target.wait, ROUNDS):
+            why = f"no heartbeat of {listed(sorted(unheard))} was seen within {waited:.0f} s"
+            raise _refusal(node, why, "Try again later. --wait allows more time.")
+        members = product_members.ask(admin.view, admin.target.network).members
+        unheard -= {member.address for member in members if member.silence is not None and member.silence < waited}
 
 
 def _objections(admin: Administrator, node: Member) -> Iterator[str]:

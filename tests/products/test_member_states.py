@@ -11,6 +11,7 @@ from dqshell.cluster.choice import best_leader
 from dqshell.cluster.kept_connections import reusing_connections
 from dqshell.cluster.policy import Policy
 from dqshell.cluster.probe import Poller
+from dqshell.cluster.quorum import DRAINED_WEIGHT
 from dqshell.cluster.quorum_check import in_turn
 from dqshell.cluster.target import Target
 from dqshell.driver import Listener, Network
@@ -85,6 +86,26 @@ def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, obje
     lxd.run(sql)
     with pytest.raises(Refused, match=objection):
         ask_for_the_first()
+
+
+def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lxd, monkeypatch):
+    network = Network()
+    network.product = products.by_name("lxd")
+    admin = Administrator(Target(lxd.addresses, network, wait=1.0), Listener(), Policy())
+    _, [node, *_] = admin.members()
+    admin.weigh(node, DRAINED_WEIGHT)
+    later = "UPDATE nodes SET heartbeat = datetime('now', '+1 minute') WHERE name = ?"
+    try:
+        admin.survey()
+        lxd.run(later, "m2")
+        with monkeypatch.context() as patch:
+            patch.setattr(reboot_gate, "ROUNDS", 0.0)
+            with pytest.raises(Refused, match=f"no heartbeat of .*{lxd.addresses[2]}"):
+                reboot_gate.check_once_marked(admin, node)
+        lxd.run(later, "m3")
+        reboot_gate.check_once_marked(admin, node)
+    finally:
+        admin.weigh(node, 0)
 
 
 def test_the_configured_threshold_decides_who_is_offline(lxd):
