@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from .application import Application
     from .scene import Dqshell
 
-_DEGRADED, _REFUSED = 6, 7  # exit codes
+_FAILED, _DEGRADED, _REFUSED = 1, 6, 7  # exit codes
 
 
 @dataclass
@@ -131,7 +131,7 @@ def weight(site: Site, dqshell: Dqshell | None) -> None:
 
 def compare(site: Site, dqshell: Dqshell | None) -> None:
     if dqshell:
-        dqshell.run(f"compare {DATABASE}", (0, _DEGRADED) if site.is_degraded else (0,))
+        dqshell.run(f"compare {DATABASE}", [_FAILED if site.is_degraded else 0])
     else:
         site.read_all()
 

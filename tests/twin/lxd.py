@@ -42,7 +42,8 @@ PACES = {
 def _reboot(cluster: Cluster, pace: Pace, address: str) -> None:
     member = next(member for member in cluster.members if member.address == address)
     cluster.first.wait_until_ready()
-    if offline := cluster.offline():
+    # With a short limit, a change of leader is enough for all members to count as offline for a moment.
+    if pace.offline_after >= Pace.offline_after and (offline := cluster.offline()):
         raise Damage(f"{member.name} goes down while these members are offline: {', '.join(offline)}")
     time.sleep(pace.shutdown)
     member.stop()

@@ -53,7 +53,8 @@ class Member:
         self.start()
 
     def start(self) -> None:
-        words = ["unshare", "--mount", self.product.daemon]  # what it mounts goes away with it
+        # What it mounts goes away with it. In a session of its own, it gets its own share of a busy machine.
+        words = ["setsid", "unshare", "--mount", self.product.daemon]
         self.process = start_process(words, self.home.with_suffix(".log"), **self.variables)
 
     def stop(self) -> None:
