@@ -96,7 +96,10 @@ def _best(view: View, policy: Policy) -> Node:
 def _check_that_it_can_lead(node: Node, view: View) -> None:
     if node not in view.voters:
         role = f"a {node.role_name}" if node.role_name else "not a member"
-        raise Refused(f"{node.address} is {role}: only a voter can lead", advice="Make it a voter first.")
+        advice = "Make it a voter first."
+        if view.product is not None:
+            advice = f"{view.product.title} chooses the voters. Name one of them, or no node."
+        raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
     if not node.is_online:
         raise Refused(
             f"{node.address} does not answer ({node.error}), so it cannot lead",

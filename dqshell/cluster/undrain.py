@@ -26,6 +26,13 @@ def wait_until_back(admin: Administrator, node: Member) -> None:
     wait_until_followed(node.address, admin.target, admin.listener, had_data)
 
 
+def has_lent_vote(node: Member, members: Sequence[Member]) -> bool:
+    """Whether a member holds this node's vote without its application's knowledge. As the leader, that one sends no
+    heartbeats (see plan.may_lend_vote)."""
+    record = drains.find(node, members)
+    return node.keeps_role and record is not None and bool(record.changed)
+
+
 def _role_before(node: Member, record: DrainRecord | None) -> int:
     if record is None or node.id not in record.roles:
         return node.role

@@ -44,7 +44,7 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
         _log.info("the test write to %r has succeeded", database)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
-        problem = _about_the_lock(database, monotonic() - begun, leader, kind)
+        problem = _about_the_lock(database, monotonic() - begun, leader, kind, len(view.voters))
     except NoLeader as error:
         _log.info("no test write to %r was tried: there is no leader", database)
         problem = f"no write to {database!r} was tried: {error.message}"
@@ -54,8 +54,10 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
     return (monotonic() - begun) * 1000, problem
 
 
-def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases) -> str:
+def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, voters: int) -> str:
     problem = f"a transaction has blocked all writes to {database!r} for {seconds:.0f} s"
+    if voters == 1:
+        return f"{problem}. End it. If its client is gone, restart {leader}"
     if kind.may(KEEPS_TRANSACTIONS):
         return f"{problem}, and may hide rows that are committed. Transfer the leadership, then restart {leader}"
     problem += ". End it, or transfer the leadership: that rolls it back"

@@ -181,10 +181,7 @@ def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
         client.execute("BEGIN; INSERT INTO t VALUES (1)")
         client.send(QUERY_SQL, 0, "SELECT b FROM t")
         client.receive()
-    if server_version() == (1, 18, 2):
-        assert run(three, "shop", "SELECT count(*) FROM t", DQSHELL_CREATE="").code == 0, (
-            "there, only a known database is asked"
-        )
+    assert run(three, "shop", "SELECT count(*) FROM t", DQSHELL_CREATE="").code == 0, "only a known database is asked"
     assert run(three, "transfer", "--yes", leader).code == 0
     with Client(three, leader, "shop") as client:
         client.execute("INSERT INTO t VALUES (2)")

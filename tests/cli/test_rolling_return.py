@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.driver import Connection, Session
+from dqshell.driver import STANDBY, VOTER, Connection, Session
 from dqshell.errors import Refused
 from dqshell.output.console import Console
 from tests.cli.test_rolling_restart import Site, site, states
@@ -59,7 +59,7 @@ def test_a_check_that_hangs_is_killed_and_undrain_gives_the_run_up(site, tmp_pat
     cmdline = Path(f"/proc/{pid.read_text().strip()}/cmdline")
     assert not cmdline.exists() or not cmdline.read_bytes()
     changed = site.run("rolling-restart", "-q", "--dry-run", "--no-proof", "--exec", "another")
-    assert changed.stderr == Facts("warning", site.asked[0], "another command", "--start-over"), changed
+    assert changed.stderr == Facts("warning", site.asked[0], "another command", "--start-over", "had --ready"), changed
     done = site.run("undrain", "--yes", site.asked[1])
     assert (done.code, "gives up" in done.stderr, "has not restarted" in done.stderr) == (0, True, False), done
     done = site.roll("--no-proof")
@@ -224,3 +224,22 @@ def test_a_voter_that_must_not_lead_does_not_stop_a_run_if_the_application_has_a
     assert lxd.run("db.bin", "UPDATE nodes SET state = 2").code == 0
     done = lxd.roll(*LXD, "-q", lxd.follower)
     assert (done.code, done.stderr) == (0, Facts("warning", "is evacuated", "not proven")), done
+
+
+@slow
+def test_a_voter_that_the_application_has_chosen_meanwhile_does_not_fail_the_next_check(lxd):
+    """The earlier leaders were not named by it, but only because it had no vote then."""
+    first, second, third, spare = lxd.cluster.addresses
+    assert lxd.run("transfer", "--yes", first).code == 0
+
+    def reboot(address, _):
+        if len(lxd.asked) == 1:
+            with Connection.connect(lxd.run("leader").stdout.strip()) as leader:
+                ids = {member.address: member.id for member in leader.cluster()}
+                leader.assign(ids[spare], VOTER)
+                leader.assign(ids[address], STANDBY)
+        restart(lxd.cluster, address)
+
+    lxd.reboot = reboot
+    done = lxd.roll(*LXD, second, third)
+    assert (done.code, sorted(lxd.asked)) == (0, [second, third]), done

@@ -53,7 +53,7 @@ def test_maintenance_and_recovery_log_their_steps(
     )
 
     assert run("undrain", "--yes", node, "library") == 0
-    assert_logged(caplog, "created the test table", f"{node} has the test table", "dropped", f"{node} is undrained")
+    assert_logged(caplog, f"{node} has the test write", f"{node} is undrained")
 
     assert run("assign", "--yes", "--no-proof", node, "standby") == 0
     assert_logged(caplog, f"step 1 of 1: make {node} a", "asking", "step 1 is done")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from time import monotonic
 
+from ...driver import VOTER
 from ...errors import Refused, TimedOut
 from ...system.interrupts import sleep
 from .. import drains
@@ -16,7 +17,7 @@ from ..plan import Members, Plan
 from ..quorum import Member
 from ..quorum_check import QuorumCheckStep
 from ..transfer_guards import must_not_lead_again
-from ..undrain import Undrain
+from ..undrain import Undrain, has_lent_vote
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
 from .state import Phase, RunState
 
@@ -74,6 +75,7 @@ class Planner:
         state, turn = self._state, self._state.turn
         self._notice_other_leader()
         members = self._admin.known_members()
+        self._forget_checks_without_new_voters(members)
         done = list(state.restarted)
         if turn is not None and turn.phase is not Phase.DRAINING:
             state.heard.pop(turn.address, None)
@@ -87,12 +89,14 @@ class Planner:
     def next_drain(self) -> tuple[Member, Plan]:
         """The node whose turn it is, and the plan to drain it as the cluster is now."""
         state = self._state
-        self._wait_for_application()
+        if state.turn is None:
+            self._wait_for_application()
         members = look_at_all(self._admin, self.absent)
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         pending = set(state.order)
         self._notice_other_leader()
         members = self._admin.known_members()
+        self._forget_checks_without_new_voters(members)
         by_address = {one.address: one for one in members}
         for address in pending:
             if address not in by_address:
@@ -126,8 +130,13 @@ class Planner:
                 if step.failure:
                     self._forget_checks()
 
-    def check_before_restart(self, address: str) -> None:
-        """Another rolling restart may have taken a node down while this one was drained."""
+    def check_before_restart(self, node: Member) -> None:
+        """Another rolling restart may have taken a node down while this one was drained. And a new leader may be late
+        with its heartbeats."""
+        address = node.address
+        if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
+            self._wait_for_application()
+            self._admin.survey()
         for member in self._admin.view.members():
             if not member.online and member.address not in self.absent:
                 raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
@@ -168,6 +177,12 @@ class Planner:
             state.former_leaders.add(expected)
         self._forget_checks()
         state.order = []
+
+    def _forget_checks_without_new_voters(self, members: Members) -> None:
+        """Only voters name the leader. So a check says nothing about one that the application has promoted since."""
+        state = self._state
+        voters = {one.address for one in members if one.is_managed and one.role == VOTER and one.online}
+        state.heard = {leader: heard for leader, heard in state.heard.items() if voters <= heard}
 
     def _forget_checks(self) -> None:
         """A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do."""

@@ -19,6 +19,7 @@ from ...system.interrupts import sleep
 _POLL = 0.02  # between two looks at the process
 _PAUSE = 1.0  # between two attempts
 
+_CANNOT_RUN = (126, 127)  # exit codes of a shell; a mistake, unless the program appears later in the boot
 _TAIL = 400  # bytes of the output that a message quotes
 
 
@@ -44,7 +45,8 @@ def wait_until_ready(
             is_first = not failure
             failure = f"has exited with {code}: {output}" if output else f"has exited with {code}"
             if is_first:
-                listener.notice(f"waiting until {address} is ready; the command of --ready {failure}")
+                tell = listener.warning if code in _CANNOT_RUN else listener.notice
+                tell(f"waiting until {address} is ready; the command of --ready {failure}")
             sleep(_PAUSE)
     finally:
         listener.waiting("")

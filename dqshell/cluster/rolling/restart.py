@@ -35,7 +35,7 @@ class Restart:
     def __init__(
         self, state: RunState, turn: Turn, record: DrainRecord | None, network: Network, listener: Listener
     ) -> None:
-        self.record = record
+        self._record = record
         self._network = network
         self._state = state
         self._turn = turn
@@ -126,9 +126,9 @@ class Restart:
 
     def _remember(self, weight: int) -> None:
         """A weight that the node's program has set at its start is the one to restore."""
-        if weight and self.record is not None:
-            self.record.weight = weight
-            self.record.save()
+        if weight and self._record is not None:
+            self._record.weight = weight
+            self._record.save()
 
     def _running_command(self) -> int | None:
         """The pid of the command while it runs, be it ours or that of an earlier run."""
@@ -163,7 +163,7 @@ class Restart:
         turn = self._turn
         return Error(
             f"the command has failed with exit code {turn.command_exit}, and {turn.address} has not restarted",
-            advice="Fix the command; the next run starts it again.",
+            advice="Fix the command.",
         )
 
     def _timed_out(self, seconds: float, pid: int | None) -> Error:

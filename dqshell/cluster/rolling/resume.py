@@ -27,16 +27,19 @@ from ..plan import Members
 from ..quorum import Member
 from . import state as states
 from .command import running_pid
+from .options import Options
 from .state import Phase, RunState, Turn
 
 _STALE = 86400.0  # seconds after which the earlier restarts were probably for another purpose
 _RECENT = 600.0  # seconds for which the earlier run's quorum checks count
 
 
-def resume(members: Members, named: Sequence[str], command: str, start_over: bool, listener: Listener) -> RunState:
+def resume(members: Members, named: Sequence[str], options: Options, listener: Listener) -> RunState:
     """The state to begin with, not saved yet. Raises Refused."""
     state = states.new(members, named)
+    command, start_over = options.command, options.start_over
     state.command = command
+    state.has_ready = bool(options.ready)
     try:
         earlier = states.load(members)
     except Refused:
@@ -55,6 +58,8 @@ def resume(members: Members, named: Sequence[str], command: str, start_over: boo
         if state.restarted:
             state.command = earlier.command
         _report_going_on(state, command, age, listener)
+        if earlier.has_ready and not state.has_ready:
+            listener.warning("the earlier run had --ready, and this one takes nodes back into service without it")
     elif not start_over:
         listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
@@ -98,10 +103,7 @@ def _report_going_on(state: RunState, command: str, age: float, listener: Listen
 
 def stopped_at(node: Member, members: Members) -> RunState | None:
     """The state of the rolling restart that has stopped at this node, and that undraining it gives up."""
-    try:
-        state = states.load(members)
-    except Refused:
-        return None
+    state = states.readable(members)
     if state is None or state.is_given_up or states.is_running(members):
         return None
     if state.turn is not None:

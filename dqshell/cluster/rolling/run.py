@@ -18,7 +18,7 @@ from ..drain_marker import DrainMarker
 from ..plan import AssignStep, Members, Plan
 from ..quorum import Member
 from ..quorum_check import QuorumCheckStep, is_needed, why_impossible
-from ..undrain import Undrain
+from ..undrain import Undrain, has_lent_vote
 from .command import may_have_worked
 from .options import Options
 from .planner import Planner
@@ -50,7 +50,7 @@ class RollingRestart:
         self._replans = 0
         self._roles_before: dict[int, int] = {}
         self.options = options
-        self._state = resume(members, named, options.command, options.start_over, admin.listener)
+        self._state = resume(members, named, options, admin.listener)
         self.planner = Planner(admin, members, self._state, options.checks, options.skips_absent)
         self.schedule = self.planner.foresee()
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
@@ -90,7 +90,7 @@ class RollingRestart:
             if not self._may_replan(plan, error):
                 raise
             return  # the node is still the next one
-        self.planner.check_before_restart(node.address)
+        self.planner.check_before_restart(node)
         with self._restart(turn, report) as restart:
             self._ask_for(restart, report)
             self._bring_back(restart, turn, report)
@@ -147,15 +147,14 @@ class RollingRestart:
 
     def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
         restart.wait(self.options.wait)
-        self._announce(report, "has restarted; waiting until it is stable, and has caught up")
+        self._announce(report, "has restarted; waiting until it can be relied on")
         self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
         self._state.former_leaders.discard(report.node.address)
-        # A leader that holds a lent vote sends no heartbeats (see plan.may_lend_vote), so then the roles come first.
-        has_lent_vote = report.node.keeps_role and restart.record is not None and bool(restart.record.changed)
+        roles_first = has_lent_vote(report.node, self._admin.view.members())
         with self._patiently():
-            wait_until_reliable(self._admin, restart, report, self.options, with_application=not has_lent_vote)
+            wait_until_reliable(self._admin, restart, report, self.options, with_application=not roles_first)
             back = self._put_back(report.node, turn)
-            if has_lent_vote:
+            if roles_first:
                 wait_for_application(self._admin, report, self.options)
         self._replans = 0
         self._roles_before = {}

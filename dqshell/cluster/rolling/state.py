@@ -66,6 +66,7 @@ class RunState:
     members         those of the cluster, by id
     named           the nodes that the user has named; empty for all
     command         the command with which the first node was restarted; None if that is unknown
+    has_ready       the run has a command that checks each node
     order           the nodes that are left, in their order
     restarted       the nodes that are done, in their order
     turn            the node in between
@@ -80,6 +81,7 @@ class RunState:
     members: dict[int, str]
     named: list[str]
     command: str | None = None
+    has_ready: bool = False
     order: list[str] = field(default_factory=list)
     restarted: list[str] = field(default_factory=list)
     turn: Turn | None = None
@@ -97,6 +99,7 @@ class RunState:
             "members": {str(id): address for id, address in self.members.items()},
             "named": self.named,
             "command": self.command,
+            "has_ready": self.has_ready,
             "order": self.order,
             "restarted": self.restarted,
             "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase.value},
@@ -142,6 +145,11 @@ def load(members: Sequence[Member]) -> RunState | None:
             "Then use --start-over.",
         )
     return state
+
+
+def readable(members: Sequence[Member]) -> RunState | None:
+    """The same, but None if it cannot be read."""
+    return _read(_folder(members) / _FILE)
 
 
 @contextmanager
@@ -213,7 +221,8 @@ def _read(path: Path) -> RunState | None:
             path,
             members={int(id): str(address) for id, address in facts["members"].items()},
             named=list(map(str, facts["named"])),
-            command=facts.get("command"),  # earlier versions lack this key, and the next
+            command=facts.get("command"),  # earlier versions lack this key, and the next two
+            has_ready=bool(facts.get("has_ready")),
             is_given_up=bool(facts.get("is_given_up")),
             order=list(map(str, facts["order"])),
             restarted=list(map(str, facts["restarted"])),

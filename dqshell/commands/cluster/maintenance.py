@@ -78,7 +78,9 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool, format: str 
         operator.console.confirm(f"Drain {node.address}")
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     if format is None:
-        operator.console.line(f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}")
+        operator.console.paragraph(
+            f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}"
+        )
         return
     now = result.standing
     columns = ("node", "proven", "voters", "online", "quorum", "tolerates")

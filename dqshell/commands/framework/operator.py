@@ -97,7 +97,12 @@ class Operator(Administrator):
             self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
         if member.drained_by_others:
             self.console.notice(member.maintenance)
-        if member.keeps_role and member.role != VOTER and (member.address, VOTER) in plan.new_roles:
+        gets_unknown_vote = member.keeps_role and member.role != VOTER and (member.address, VOTER) in plan.new_roles
+        if gets_unknown_vote and plan.leaves is not None:
+            self.console.warning(
+                "the application sends no heartbeats until `undrain`, so both members count as offline"
+            )
+        elif gets_unknown_vote and member.address not in plan.next_leaders:  # or a lent vote is given back
             self.warn_of_unknown_vote(member.address)
         if member.avoided and member.address in plan.next_leaders:
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
@@ -105,7 +110,7 @@ class Operator(Administrator):
     def tell(self, line: str) -> None:
         """Show what will be done: as the result of a dry run, otherwise as a notice."""
         if self.dry_run:
-            self.console.line(line)
+            self.console.paragraph(line)
         else:
             self.console.notice(line)
 
@@ -122,9 +127,9 @@ class Operator(Administrator):
         try:
             _, members = self.members()
         except (NoLeader, Refused) as error:
-            self.console.line(f"{what}; but since then: {error.message}")
+            self.console.paragraph(f"{what}; but since then: {error.message}")
         else:
-            self.console.line(f"{what}; {Standing(members)}")
+            self.console.paragraph(f"{what}; {Standing(members)}")
 
     # Clusters that a product manages.
 

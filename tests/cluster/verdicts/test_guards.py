@@ -257,3 +257,9 @@ def test_the_newest_servers_are_asked_for_a_database_only_if_they_lead(sim):
     assert {node for node, request in sim.requests if request.endswith(" db")} == {N1}
     with pytest.raises(errors.EndangersServer):
         has_database("db-wal", voters(3).view, sim.network)
+
+
+def test_an_only_voter_is_not_told_to_transfer_the_leadership(sim):
+    sim.sqlite.execute("BEGIN IMMEDIATE")
+    problem = problem_of(sim, view=voters(1).view)
+    assert (problem, "transfer" in problem.lower()) == (Facts(f"restart {N1}"), False)
