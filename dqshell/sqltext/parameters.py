@@ -26,15 +26,13 @@ def parameter_names(sql: str) -> Sequence[str]:
 
     One without a name is "?", and a number that is not used is "".
     """
-    if not _may_have_parameters(sql):
+    if not ("?" in sql or ":" in sql or "@" in sql or "$" in sql or "#" in sql):
         return ()
     return _cached_names(sql) if len(sql) < _CACHED else _names(sql)
 
 
 def _may_have_parameters(sql: str) -> bool:
-    """A quick test, because most statements have no parameters."""
-    if not ("?" in sql or ":" in sql or "@" in sql or "$" in sql or "#" in sql):
-        return False
+    """A quick test, because most of those signs are inside of values."""
     code = "".join(sql.split("'")[::2])  # without text literals, if nothing else can contain a quote
     return any(mark in code for mark in _MARKS)
 
@@ -64,6 +62,8 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
 
 
 def _names(sql: str) -> Sequence[str]:
+    if not _may_have_parameters(sql):
+        return ()
     names: list[str] = []
     for match, number in parameters(sql):
         names += [""] * (number - len(names))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import islice, pairwise
 
 from ..errors import ProgrammingError
@@ -22,6 +22,7 @@ _FIRST_WORD = re.compile(r"[ \t\n\f\r]*([A-Za-z]+)(?=[ \t\n\f\r(]|\Z)").match
 BEGIN, COMMIT, ROLLBACK = "BEGIN", "COMMIT", "ROLLBACK"
 SAVEPOINT, RELEASE, ROLLBACK_TO = "SAVEPOINT", "RELEASE", "ROLLBACK TO"
 _CONTROLS = {BEGIN: BEGIN, COMMIT: COMMIT, "END": COMMIT, ROLLBACK: ROLLBACK, SAVEPOINT: SAVEPOINT, RELEASE: RELEASE}
+_KEPT = 4096  # characters; longer texts are rarely run twice
 _READS = frozenset(("SELECT", "VALUES"))
 
 
@@ -146,6 +147,16 @@ class Statement:
             self.control = ROLLBACK_TO
         if self.control in (SAVEPOINT, RELEASE, ROLLBACK_TO) and rest:
             self.savepoint = folded_name(rest[-1])
+
+
+_recent_statement = lru_cache(maxsize=128)(Statement)
+
+
+def parsed(sql: str) -> Statement:
+    """The statement for this text, which may be shared. One with parameters is likely to come again, and is kept."""
+    if len(sql) < _KEPT and ("?" in sql or ":" in sql):
+        return _recent_statement(sql)
+    return Statement(sql)
 
 
 def _only_statement(sql: str) -> str:

@@ -109,7 +109,7 @@ def encode_params(params: Params) -> bytes:
 def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
     # An import has only texts. To join them is the quickest way to find that out.
     try:
-        joined = "".join(params)  # type: ignore[arg-type]
+        joined = "".join(params) if not params or isinstance(params[0], str) else None  # type: ignore[arg-type]
     except TypeError:
         joined = None
     try:

@@ -15,6 +15,7 @@ GOALS = {
     "start": [("dqshell ", "ratio", "<=", 3.3)],
     "tab": [("the slowest", "takes", "<=", 7)],  # times the start of Python
     "small_statements": [("CPU time: ", "", "<=", 1.35)],  # times that of a bare client
+    "insert": [(manner, "ratio", "<=", 1) for manner in ("autocommit", "transaction", "session")],
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
     "csv": [("dqshell / drain only", "", "<=", 1.2)],
     "round_trips": [

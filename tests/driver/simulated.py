@@ -74,7 +74,7 @@ _CODES = {"is locked": 5, "is full": 13, "NOT NULL": 1299, "UNIQUE": 2067, "FORE
 _TIMED = (
     *("driver.node.cut_results", "driver.node.exchange", "driver.node.silence", "driver.routing.link"),
     *("driver.routing.reply", "driver.sessions.outcome", "driver.sessions.state", "driver.sessions.transaction"),
-    *("driver.sessions.exactly_once.in_doubt", "driver.bulk.insert"),
+    *("driver.sessions.exactly_once.in_doubt", "driver.sessions.sending", "driver.bulk.insert"),
     *("cluster.leadership_round", "cluster.probe", "cluster.transfer_guards", "cluster.write_probe"),
 )
 

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster.write_probe import has_database
+from dqshell.cluster.known_databases import has_database
+from dqshell.cluster.probe import look
 from dqshell.driver import Limits, Network, Session
 from dqshell.driver.node.connection import Connection
 from dqshell.driver.routing.link import Link
@@ -283,7 +284,7 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
             settle(CommitToken("abc", 1), database)
         with pytest.raises(Refused):
             settle(CommitToken("abc", 1), f"{database}_elsewhere")
-        assert not has_database(f"{database}_elsewhere", cluster.addresses, cluster.network)
+        assert not has_database(f"{database}_elsewhere", look(cluster.addresses, cluster.network), cluster.network)
         return
     assert settle(CommitToken("abc", 1), database) is Fate.NOT_APPLIED
     if same == 1:

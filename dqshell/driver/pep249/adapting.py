@@ -49,6 +49,8 @@ def sql_values(objects: Iterable[Any]) -> list[Value]:
 
 def plain_types() -> frozenset[type]:
     """The types whose objects are SQL values as they are."""
+    if "sqlite3" not in sys.modules:
+        return _PLAIN
     return _PLAIN.difference(_adapters())
 
 

@@ -10,7 +10,7 @@ A node sends one result at a time. So before the next statement, the unread rows
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import nullcontext
 from itertools import islice
 from operator import length_hint
 from os import getpid
@@ -21,7 +21,7 @@ from warnings import warn
 from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
-from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, statements
 from ...system.log import Logger
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
@@ -199,10 +199,11 @@ class Connection:
         self._receive()
         if self._many is not None:
             self._many.flush()
-        self._foreign_keys.before(statement)
+        if self._foreign_keys.value is not None:
+            self._foreign_keys.before(statement)
         transaction = self.session.transaction
         # After a failed BEGIN, the program may just try its statement again, as in sqlite3.
-        if transaction.stage not in (Stage.NONE, Stage.UNBEGUN):
+        if transaction.is_open or (transaction.is_lost and transaction.stage is not Stage.UNBEGUN):
             if not statement.reads and self.has_only_read:  # a setting of the connection leaves nothing to commit
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
@@ -215,9 +216,8 @@ class Connection:
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
             self.has_only_read = statement.reads
 
-    @contextmanager
-    def prepared(self, statement: Statement, may_begin: bool = True) -> Iterator[None]:
-        """While a statement runs, refuse those of other threads, which would read its answers."""
+    def _take_turn(self) -> RLock:
+        """Keep other threads out, which would read the answers to our statement. The caller releases the lock."""
         self._check()
         lock = self._lock
         if not lock.acquire(blocking=False):
@@ -225,28 +225,19 @@ class Connection:
                 "another thread is running a statement on this connection; this one was not run",
                 advice="Let each thread connect, or use a pool.",
             )
-        try:
-            self._prepare(statement, may_begin)
-            yield
-        except BusySnapshot as error:
-            raise error.amended(
-                reason=f"{error.reason}: another connection wrote after this transaction had read (see the setting "
-                "`begin`)",
-                advice="Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate.",
-            ) from None
-        except ProgrammingError as error:
-            # Programs for sqlite3 expect an OperationalError for the code SQLITE_ERROR.
-            if type(error) is ProgrammingError and error.code == 1:
-                raise error.converted(OperationalProgrammingError, error.advice) from None
-            raise
-        finally:
-            lock.release()
+        return lock
 
     def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
-        with self.prepared(statement, may_begin):
+        lock = self._take_turn()
+        try:
+            self._prepare(statement, may_begin)
             is_pragma = statement.verb == "PRAGMA" and not values
             result = self._pragma(statement) if is_pragma else self.session.run(statement, values)
+        except (BusySnapshot, ProgrammingError) as error:
+            raise _for_programs(error) from error.__cause__
+        finally:
+            lock.release()
         if result.columns is None:
             return result, None
         self._arriving = rows = Unfetched(result.pages)
@@ -276,20 +267,44 @@ class Connection:
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
-        with self.prepared(work.statement), self.session.atomic(write=True) if self.in_transaction else nullcontext():
-            outer, self._many = self._many, work
-            try:
-                work.run(rows)
-            finally:
-                self._many = outer
-                if self.in_transaction:
-                    self._receive()
+        lock = self._take_turn()
+        try:
+            self._prepare(work.statement, may_begin=True)
+            with self.session.atomic(write=True) if self.in_transaction else nullcontext():
+                self._run_many(work, rows)
+        except (BusySnapshot, ProgrammingError) as error:
+            raise _for_programs(error) from error.__cause__
+        finally:
+            lock.release()
+
+    def _run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
+        outer, self._many = self._many, work
+        try:
+            work.run(rows)
+        finally:
+            self._many = outer
+            if self.in_transaction:
+                self._receive()
+
+
+def _for_programs(error: Error) -> Error:
+    """The error of a session as this interface raises it."""
+    if isinstance(error, BusySnapshot):
+        return error.amended(
+            reason=f"{error.reason}: another connection wrote after this transaction had read (see the setting "
+            "`begin`)",
+            advice="Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate.",
+        )
+    # Programs for sqlite3 expect an OperationalError for the code SQLITE_ERROR.
+    if type(error) is ProgrammingError and error.code == 1:
+        return error.converted(OperationalProgrammingError, error.advice)
+    return error
 
 
 def _statement(sql: object) -> Statement:
     if not isinstance(sql, str):
         raise TypeError(f"SQL must be a str, not {type(sql).__name__}")
-    return Statement(sql)
+    return parsed(sql)
 
 
 # Programs for sqlite3 test what `connect` returns against `driver.Connection`, which is one to a node.
@@ -306,14 +321,15 @@ class Cursor:
         self.row_factory = connection.row_factory
         self.arraysize = 1
         self.lastrowid: int | None = None
+        self.description: tuple[tuple[Any, ...], ...] | None = None
+        self.rowcount = -1
         self._is_closed = False
-        self._begin()
 
     def _begin(self) -> None:
         if self._is_closed:
             raise Closed("the cursor is closed")
         self._drop_rows()
-        self.description: tuple[tuple[Any, ...], ...] | None = None
+        self.description = None
         self.rowcount = -1
 
     def _drop_rows(self) -> None:

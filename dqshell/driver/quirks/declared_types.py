@@ -299,10 +299,14 @@ class DeclaredTypes:
 
     def _check_if_due(self, connection: Connection, sql: str, is_risky: bool = False) -> None:
         """Check the version of the schema if the last check is old, or if `sql` has a new name or `is_risky`."""
-        new_words = [word for word in sql.split() if word not in self._known_words]
-        names = set(_NAMES(" ".join(new_words))) if new_words else set[str]()
-        is_wanted = is_risky or not self._known_words.issuperset(names)
+        words = sql.split()
         is_old = self._version is None or monotonic() - self._checked_at > _OLD
+        if not (is_old or is_risky) and self._known_words.issuperset(words):
+            self._was_just_checked = False
+            return
+        new_words = set(words) - self._known_words
+        names = _NAMES(" ".join(new_words))
+        is_wanted = is_risky or not self._known_words.issuperset(names)
         if is_old or (is_wanted and not self._was_just_checked):
             self._check_version(connection, self._reply_timeout())
         self._was_just_checked = False

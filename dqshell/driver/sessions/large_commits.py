@@ -37,7 +37,7 @@ from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, Result, ServerInfo
 from ...wire.values import Params
-from ..node.connection import Connection, Unsent
+from ..node.connection import Connection, Meanwhile, Unsent
 from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
 from ..quirks.releases import KEEPS_LOST_COMMITS
 from ..routing.link import Link
@@ -46,7 +46,6 @@ from ..routing.reply import ReplyTimeout
 _log = Logger(__name__)
 
 _T = TypeVar("_T")
-Execute = Callable[..., Result]  # takes the arguments of Connection.exec
 
 # A commit is large if it changes this many rows, changes the pages in use by this many, or sends as much data. In a
 # database of fewer pages, none is.
@@ -124,16 +123,23 @@ class LargeCommits:
 
     def commit_open(self, connection: Connection) -> None:
         """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
-        execute = partial(connection.exec, reply_timeout=ReplyTimeout(self._link, moment=MOMENT))
-        self.commit(connection, execute, "", COMMIT, ())
+        self.commit(connection, "", COMMIT, (), None, ReplyTimeout(self._link, moment=MOMENT))
 
-    def commit(self, connection: Connection, execute: Execute, first: str, commit: str, params: Params) -> Result:
+    def commit(
+        self,
+        connection: Connection,
+        first: str,
+        commit: str,
+        params: Params,
+        meanwhile: Meanwhile | None,
+        limit: ReplyTimeout,
+    ) -> Result:
         """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does."""
         if not self.are_dangerous:
-            return execute(first + commit, params)
+            return connection.exec(first + commit, params, meanwhile, limit)
         check = self._check(connection.bytes_sent - self._bytes_before + _size_of(first, params))
         try:
-            return execute(first + check + commit, params)
+            return connection.exec(first + check + commit, params, meanwhile, limit)
         except RowsYielded as stop:  # the row of the check ends the request
             stop.with_traceback(None)  # which would keep the caller's rows in memory
         except ProgrammingError as error:
@@ -147,7 +153,7 @@ class LargeCommits:
             raise
         # An interrupt cannot stop the commit, and only its answer shows that the node is sound.
         patience = ReplyTimeout(self._link, moment=self._link.limits.step)
-        return self._send(connection, partial(execute, commit, reply_timeout=patience))
+        return self._send(connection, partial(connection.exec, commit, (), meanwhile, patience))
 
     def _check(self, bytes_sent: int) -> str:
         """The query that returns a row if the open transaction may be large."""

@@ -104,12 +104,11 @@ def kind_of(statement: Statement) -> str:
 
 
 class Retries:
-    """Limits the attempts of one statement, and the pauses between them. `has_paused`: one attempt has failed."""
+    """Limits the attempts of one statement, and the pauses between them. `begun`: when the first one began."""
 
-    def __init__(self, limits: Limits) -> None:
-        self.has_paused = False
+    def __init__(self, limits: Limits, begun: float) -> None:
         self._limits = limits
-        self._begun = monotonic()
+        self._begun = begun
         self._pause = _FIRST_PAUSE
         self._has_met_silence = False
 
@@ -143,6 +142,5 @@ class Retries:
 
     def pause(self) -> None:
         """Wait before the next attempt. Raises Cancelled."""
-        self.has_paused = True
         sleep(self._pause)
         self._pause = min(self._pause * 2, _LONGEST_PAUSE)

@@ -11,9 +11,8 @@ was not is run on the next leader, but only if the cluster caused the failure.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ...errors import (
     Busy,
@@ -27,7 +26,7 @@ from ...errors import (
     TransactionLost,
     interrupted_behind,
 )
-from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
+from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT
 from ...system.interrupts import look
 from ...system.log import Logger
 from ...wire.rows import Page, Rows
@@ -37,14 +36,10 @@ from ..node.signals import is_from_handler, with_outcome
 from ..routing.reply import Result
 from .background import Keeper
 from .binding import bound
-from .creation import Creation
 from .outcome import Retries, kind_of
 from .sending import BulkWork, Phase, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
-
-if TYPE_CHECKING:
-    from .exactly_once.writes import ExactlyOnce
 
 _log = Logger(__name__)
 
@@ -53,27 +48,21 @@ _OPENERS = (BEGIN, SAVEPOINT)
 
 
 class Run:
-    """One run of `statement` on the session with this `state`. For the other arguments, see Session.run.
+    """One run of the statement that `sender` sends, on the session with this `state`."""
 
-    `once` has the tokens of writes that must be applied exactly once; it is None if that is off.
-    """
-
-    def __init__(
-        self,
-        state: State,
-        keeper: Keeper,
-        creation: Creation,
-        once: ExactlyOnce | None,
-        statement: Statement,
-        behind: Sequence[Statement] = (),
-        is_repeated: bool = False,
-        meanwhile: Callable[[], bool] | None = None,
-    ) -> None:
+    def __init__(self, state: State, keeper: Keeper, sender: Sender) -> None:
         self._state = state
         self._keeper = keeper
-        self._statement = statement
-        self._sender = Sender(state, keeper, creation, once, statement, behind, is_repeated, meanwhile)
-        self.settlement = Settlement(state, once, self._sender)
+        self._statement = sender.statement
+        self._sender = sender
+        self._settlement: Settlement | None = None
+
+    @property
+    def settlement(self) -> Settlement:
+        """Only a statement that fails needs one."""
+        if self._settlement is None:
+            self._settlement = Settlement(self._state, self._sender)
+        return self._settlement
 
     def result(self, params: Params | Mapping[str, Value] | BulkWork) -> Result:
         """Return the result. Raises an Error whose `outcome` says what became of the statement."""
@@ -91,6 +80,7 @@ class Run:
                     raise
                 verdict = self.settlement.after_unexpected(error)
                 self._log_outcome(verdict)
+                self._state.counters.failed(verdict)
                 self._note_failed_begin(verdict)
                 raise verdict from error
             finally:
@@ -124,22 +114,23 @@ class Run:
 
     def _on_a_leader(self, params: Params | BulkWork) -> Result:
         """Try one leader after another, as long as it is certain that nothing was applied."""
-        state, sender, settlement = self._state, self._sender, self.settlement
-        retries = Retries(state.link.limits)
+        state, sender = self._state, self._sender
+        retries: Retries | None = None
         while True:
             look()
             if state.transaction.is_lost:
-                return settlement.in_lost_transaction()
-            connection = self._connection(is_retry=retries.has_paused)
+                return self.settlement.in_lost_transaction()
+            connection = self._connection(is_retry=retries is not None)
             try:
                 return self._with_later_pages(sender.attempt(connection, params))
             except DatabaseError as error:
-                if settlement.is_in_doubt:
+                if self.settlement.is_in_doubt:
                     # A COMMIT had no answer, but its token tells what became of it.
-                    result = settlement.resolve_doubt(error)
+                    result = self.settlement.resolve_doubt(error)
                     if result is not None:
                         return result
                     continue
+                retries = retries or Retries(state.link.limits, sender.begun)
                 if not retries.allow(error, self._statement, state.transaction, sender.is_committing):
                     return self._fail(error, params)
                 self._prepare_retry(error)
@@ -219,6 +210,7 @@ class Run:
             return interrupted_behind(self._statement.sql)
         verdict = self.settlement.after_interrupt(self._sender.phase)
         self._log_outcome(verdict)
+        self._state.counters.failed(verdict)
         self._note_failed_begin(verdict)
         return verdict
 

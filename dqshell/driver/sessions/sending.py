@@ -73,9 +73,11 @@ class BulkWork:
 
 
 class Sender:
-    """Sends one statement, as often as `attempt` is called. The arguments are those of Run.
+    """Sends one statement, as often as `attempt` is called. For the last arguments, see Session.run.
 
     statement       as it is sent; for some servers, it has the values of its parameters written into it
+    once            has the tokens of writes that must be applied exactly once; None if that is off
+    had_changes     whether its transaction had changes before it
     phase           how far the present attempt has come
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
     unread_rows     the result of a query that has succeeded, if not all of its rows have arrived yet
@@ -88,24 +90,29 @@ class Sender:
         creation: Creation,
         once: ExactlyOnce | None,
         statement: Statement,
-        behind: Sequence[Statement],
-        is_repeated: bool,
-        meanwhile: Callable[[], bool] | None,
+        behind: Sequence[Statement] = (),
+        is_repeated: bool = False,
+        meanwhile: Callable[[], bool] | None = None,
     ) -> None:
         self.statement = statement
         self.phase = Phase.UNSENT
         self.was_sent_ahead = False
         self.unread_rows: Rows | None = None
+        self.had_changes = state.transaction.has_changes
         self._state = state
         self._keeper = keeper
         self._creation = creation
-        self._once = once
+        self.once = once
         self._behind: Sequence[str] = [query.sql for query in behind] if behind else ()
         self._is_repeated = is_repeated
         self._meanwhile = meanwhile
+        # No release crashes on an ordinary change of rows, so the most common statements skip those checks.
+        is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
+        self._is_checked = not (state.unsafe or is_ordinary)
         self._has_values_in_text = False
+        self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
-        self._begun = monotonic()
+        self.begun = monotonic()
         self._notice = ""  # for after the statement has succeeded
 
     @property
@@ -124,7 +131,6 @@ class Sender:
             self.was_sent_ahead = False
             self._enter(Phase.HARMLESS, connection)
             return self._query(connection, (), ReplyTimeout(self._state.link), is_confirmed=False)
-        self.phase = Phase.UNSENT
         if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
             params = self._with_many(connection, params)
         result = self._prepare(connection, params)
@@ -181,7 +187,7 @@ class Sender:
         state, statement = self._state, self.statement
         if statement.writes:
             state.commits.check_node(connection)
-        if not state.unsafe:
+        if self._is_checked:
             check_statement(statement, state.link.kind)
             check_members(statement, connection, state.link.kind, state.link.network)
         if statement.pragma is not None:
@@ -194,7 +200,7 @@ class Sender:
             result = self._creation.check(connection, statement)
             if result is not None:
                 return result
-        if not state.unsafe and spills(statement, state.link.kind):
+        if self._is_checked and spills(statement, state.link.kind):
             _log.debug("setting temp_store=MEMORY, because a temporary file would crash this server")
             connection.exec("PRAGMA temp_store=MEMORY")
         is_open = state.transaction.is_open
@@ -202,7 +208,8 @@ class Sender:
         self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params
-            following = (item.text for item in self._creation.behind)
+            script = self._creation.behind
+            following = (item.text for item in script) if script else ()
             self._notice = state.foreign_keys.prepare(connection, statement, values, is_open, following)
         return None
 
@@ -211,26 +218,26 @@ class Sender:
     def _send_wrapped(self, connection: Connection, params: Params | BulkWork) -> Result:
         state, statement = self._state, self.statement
         transaction = state.transaction
-        would_commit = transaction.would_commit(statement)
+        would_commit = self._would_commit = transaction.would_commit(statement)
         # What cannot commit may arrive late. The end of the connection then follows it, and releases the lock.
         connection.discard_at_end(would_commit or not transaction.is_open)
-        if isinstance(params, BulkWork):
-            assert transaction.is_open
+        if transaction.is_open and statement.changes_rows:
             return self._send(connection, params, Phase.HARMLESS)
+        assert not isinstance(params, BulkWork)
 
         # The COMMIT of a transaction that has written nothing leaves nothing in doubt.
-        leaves_doubt = would_commit and (transaction.may_have_written or not transaction.is_open)
+        leaves_doubt = would_commit and (not transaction.is_open or transaction.may_have_written)
         send = partial(self._send, connection, params, Phase.COMMITTING if leaves_doubt else Phase.HARMLESS)
         commit = partial(state.commits.commit_open, connection)
         if statement.deletes_database:
             result = delete_database(connection, send)
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
             return result
-        if self._once is not None and self._once.concerns(statement, transaction):
+        if self.once is not None and self.once.concerns(statement, transaction):
             state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            result = self._once.run(connection, statement, params, transaction, send, commit)
+            result = self.once.run(connection, statement, params, transaction, send, commit)
             if leaves_doubt:
                 self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
             return result
@@ -270,12 +277,11 @@ class Sender:
     ) -> Result:
         """Send the statement in one request, with the SQL `before` it, and perhaps a COMMIT after it."""
         state, statement = self._state, self.statement
-        is_confirmed = statement.reads and state.confirm_leader(self._begun)
+        is_confirmed = statement.reads and state.confirm_leader(self.begun)
         # An interrupt waits a moment for the answer to a commit, so that its outcome is usually known.
-        moment = MOMENT if state.transaction.would_commit(statement) else 0.0
-        limit = ReplyTimeout(state.link, moment=moment)
+        limit = ReplyTimeout(state.link, moment=MOMENT if self._would_commit else 0.0)
         self._enter(phase, connection)
-        is_wrapped = statement.returning or (self._once is not None and statement.writes and not before)
+        is_wrapped = statement.returning or (self.once is not None and statement.writes and not before)
         state.transaction.sent(statement, is_wrapped)
         if statement.verb in REWRITING:
             state.commits.rewrites = True
@@ -297,17 +303,17 @@ class Sender:
         """Send a statement that returns no rows. Whatever commits goes through large_commits.py."""
         state, statement = self._state, self.statement
         transaction = state.transaction
-        execute = partial(connection.exec, meanwhile=self._meanwhile, reply_timeout=limit)
+        meanwhile = self._meanwhile
         if then_commit:
             first = before + terminated(statement.sql)
             if statement.deletes_database:  # nothing may read the database after that
-                return execute(first + COMMIT, params)
-            return state.commits.commit(connection, execute, first, COMMIT, params)
-        if transaction.is_open and transaction.may_have_written and transaction.would_commit(statement):
-            return state.commits.commit(connection, execute, before, statement.sql, params)
+                return connection.exec(first + COMMIT, params, meanwhile, limit)
+            return state.commits.commit(connection, first, COMMIT, params, meanwhile, limit)
+        if self._would_commit and transaction.is_open and transaction.may_have_written:
+            return state.commits.commit(connection, before, statement.sql, params, meanwhile, limit)
         if self._is_repeated and not before:
-            return connection.exec_again(statement.sql, params, self._meanwhile, limit)
-        return execute(before + statement.sql, params)
+            return connection.exec_again(statement.sql, params, meanwhile, limit)
+        return connection.exec(before + statement.sql, params, meanwhile, limit)
 
     def _note_success(self, connection: Connection, answer: messages.Result) -> Result:
         """Take note of a statement without rows that has succeeded."""

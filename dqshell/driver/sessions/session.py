@@ -10,7 +10,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
-from ...sqltext.statement import BEGIN, Statement
+from ...sqltext.statement import BEGIN, Statement, parsed
 from ...sqltext.tokens import spans
 from ...system.interrupts import sleep
 from ...system.log import Logger
@@ -29,7 +29,7 @@ from .background import Keeper
 from .creation import Creation, is_new
 from .idle_timeout import IdleTransaction
 from .run import Run
-from .sending import BulkWork
+from .sending import BulkWork, Sender
 from .state import State
 from .temporary import TemporaryObjects
 
@@ -330,7 +330,7 @@ class Session:
         `meanwhile`: called until the answer arrives (see Connection.exec).
         """
         self._check_process()
-        statement = sql if isinstance(sql, Statement) else Statement(sql)
+        statement = sql if isinstance(sql, Statement) else parsed(sql)
         if self.readonly and not (statement.reads or statement.control):
             raise Refused(
                 "this session is read-only, and the statement may write",
@@ -342,11 +342,11 @@ class Session:
             statement = _without_lock(statement)
         if statement.deletes_database:
             self._check_deletion(is_meant=False)
-        run = Run(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
-        return self._result_of(run, params)
+        sender = Sender(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
+        return self._result_of(sender, params)
 
-    def _result_of(self, run: Run, params: Params | Mapping[str, Value] | BulkWork) -> Result:
-        self._run = run
+    def _result_of(self, sender: Sender, params: Params | Mapping[str, Value] | BulkWork) -> Result:
+        self._run = run = Run(self._state, self.keeper, sender)
         with self.keeper:
             try:
                 return run.result(params)
@@ -406,8 +406,8 @@ class Session:
         """
         self._check_process()
         self._check_deletion(is_meant=True)
-        run = Run(self._state, self.keeper, self.creation, self._once, Statement("PRAGMA delete_database"))
-        return self._result_of(run, ())
+        sender = Sender(self._state, self.keeper, self.creation, self._once, Statement("PRAGMA delete_database"))
+        return self._result_of(sender, ())
 
     def _check_deletion(self, is_meant: bool) -> None:
         if self.readonly:

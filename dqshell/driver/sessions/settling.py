@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...errors import (
     Abandoned,
     Busy,
@@ -36,9 +34,6 @@ from .sending import Phase, Sender
 from .state import State
 from .transaction import RUN_AGAIN
 
-if TYPE_CHECKING:
-    from .exactly_once.writes import ExactlyOnce
-
 _log = Logger(__name__)
 
 
@@ -46,13 +41,12 @@ _STOPPED_WAITING = "interrupted while waiting for the answer"
 
 
 class Settlement:
-    """Settles the statement that `sender` sends. Create it before the first attempt."""
+    """Settles the statement that `sender` sends."""
 
-    def __init__(self, state: State, once: ExactlyOnce | None, sender: Sender) -> None:
+    def __init__(self, state: State, sender: Sender) -> None:
         self._state = state
-        self._once = once
+        self._once = sender.once
         self._sender = sender
-        self._had_changes = state.transaction.has_changes
         self._was_run_again = False  # after a doubt was settled
 
     # Errors of the server or the connection.
@@ -71,7 +65,7 @@ class Settlement:
         state.drop_if_closed(error)
         state.commits.settled(Outcome.UNKNOWN)
         if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not is_taken_back:
-            state.transaction.changed_nothing(self._had_changes)
+            state.transaction.changed_nothing(self._sender.had_changes)
         if isinstance(verdict, Busy):
             verdict = self._after_busy(verdict)
         if was_open:
