@@ -117,6 +117,7 @@ def _database(call: Call, operator: Operator) -> str:
     if not database:
         return ""
     if is_there(database, operator.view, network, policy):
+        policy.existing = [database]
         return database
     problem = f"the cluster has no database {database!r}, or nothing in it"
     if call.values["database"]:

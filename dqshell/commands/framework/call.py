@@ -348,6 +348,8 @@ class AtPrompt(Call):
     def policy(self) -> Policy:
         policy = super().policy()
         policy.awaits_writes = not self._session.transaction.is_open  # our own cannot end while the command waits
+        if self.database and self._session.node is not None and self._session.creation.is_settled:
+            policy.existing = [self.database]  # the session has opened it
         return policy
 
     def leadership_moved(self) -> None:
