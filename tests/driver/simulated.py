@@ -326,6 +326,8 @@ class _Stream:
                 return messages.Db(0)
             case _ if self._address != cluster.leader:
                 return NOT_LEADER.answer
+            case _ if self.database is None:
+                return Failure(12, "no database opened")
             case messages.Prepare():
                 self._prepared.append(request.sql)
                 return messages.Stmt(0, len(self._prepared) - 1, request.sql.count("?"))

@@ -17,7 +17,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import DatabaseConnection
-from dqshell.errors import Error, IntegrityError, Outcome
+from dqshell.errors import Error, IntegrityError, Outcome, TransactionLost
 from tests.memory import console
 
 if TYPE_CHECKING:
@@ -48,10 +48,11 @@ class AllOrNothing(RuleBasedStateMachine):
         self.has_failed = False  # the user has got an error in it
         self.may_have_lock = False
         self.failed_opener = ""
+        self.refusals = 0
 
     @initialize(
         begin=st.sampled_from(["deferred", "autocommit", "immediate", "sqlite3"]),
-        has_idle_limit=st.sampled_from([True, True, False]),
+        has_idle_limit=st.booleans(),
         exactly_once=st.booleans(),
         unsafe=st.booleans(),
     )
@@ -84,10 +85,12 @@ class AllOrNothing(RuleBasedStateMachine):
     def violate_a_constraint(self, conflict: str) -> None:
         self._execute(f"INSERT OR {conflict} INTO t VALUES (0), (0)", None)
 
-    @rule(accident=ACCIDENTS, then=st.sampled_from([SELECT, *WITHOUT_EFFECT]))
-    def read(self, accident: int | None, then: str) -> None:
+    @rule(accident=ACCIDENTS, then=st.sampled_from([SELECT, *WITHOUT_EFFECT]), then_waits=st.booleans())
+    def read(self, accident: int | None, then: str, then_waits: bool) -> None:
         self._execute(SELECT, accident)
         self._execute(then, None)
+        if then_waits:
+            self.wait(another_writes=True)
 
     @rule(
         size=st.sampled_from([3, 600]),
@@ -148,7 +151,10 @@ class AllOrNothing(RuleBasedStateMachine):
     @invariant()
     def the_cluster_has_what_was_reported(self) -> None:
         self._note_end()
-        assert self.world.rows() == self.committed
+        assert self.world.rows() == self.committed, "the cluster has other rows than were reported"
+        if self.refusals >= 2:  # otherwise most steps would be spent in lost transactions
+            self._execute("ROLLBACK", None)
+            self._note_end()
 
     def _seen(self) -> set[int]:
         return {value for (value,) in self.referee.execute(SELECT)}
@@ -158,6 +164,7 @@ class AllOrNothing(RuleBasedStateMachine):
             self.committed = self._seen()
             self.has_failed = self.may_have_lock = False
             self.failed_opener = ""
+            self.refusals = 0
 
     def _try(self, step: Callable[[], object], accident: int | None) -> Error | None:
         try:
@@ -166,6 +173,7 @@ class AllOrNothing(RuleBasedStateMachine):
         except Error as error:
             STEPS[f"{type(error).__name__}, {error.outcome.value}"] += 1
             self.has_failed = True
+            self.refusals += isinstance(error, TransactionLost)
             return error
         STEPS["success"] += 1
         return None
