@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import gc
+from itertools import chain
+from threading import Thread
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -105,3 +108,22 @@ def test_a_node_that_falls_silent_during_a_result_is_to_be_restarted(fresh_clust
         with pytest.raises(TransactionLost):
             result.fetchall()
     assert Facts(f"{node}", "locked", "restart") in notices.heard
+
+
+@pytest.mark.parametrize("has_cursors", [False, True])
+def test_a_dropped_result_takes_no_row_of_a_newer_one(writer: Connection, has_cursors: bool) -> None:
+    def query() -> Iterator[tuple[object, ...]]:
+        """Only the iterator is kept, not the cursor or the result."""
+        sql = ROWS.format(3000)
+        return iter(writer.execute(sql)) if has_cursors else chain.from_iterable(writer.session.run(sql).pages)
+
+    writer.rollback()
+    in_this_thread, in_another, in_a_cycle = [query()], [query()], [query()]
+    in_a_cycle.append(in_a_cycle)
+    newer = query()
+    thread = Thread(target=in_another.clear)
+    thread.start()
+    del in_this_thread, in_a_cycle
+    gc.collect()
+    assert [row[0] for row in newer] == list(range(1, 3001))
+    thread.join()

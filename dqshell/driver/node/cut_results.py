@@ -102,12 +102,12 @@ class _Rest:
         has_thread = False
         try:
             try:
-                has_thread = self._clean_up(was_interrupted)
+                has_thread = self._clean_up()
             except _SIGNALS as interrupt:
                 if was_interrupted:
                     raise
                 postponed = interrupt
-                has_thread = self._clean_up(is_interrupted=True)
+                has_thread = self._clean_up()
         except _SIGNALS as interrupt:
             has_thread = self._start_thread()
             if not has_thread:
@@ -122,7 +122,7 @@ class _Rest:
         elif postponed is not None:
             raise postponed
 
-    def _clean_up(self, is_interrupted: bool) -> bool:
+    def _clean_up(self) -> bool:
         """Returns whether a thread goes on with it."""
         connection = self._connection
         if is_constant(connection.query_sql) and not connection.has_sent_ahead:
@@ -135,7 +135,7 @@ class _Rest:
             if self._spent >= limit or self._cleanup.overdue == connection.requests:
                 self._give_up(f"it did not end within {limit:g} s (see --wait)")
                 break
-            self._show_progress(limit, is_interrupted)
+            self._show_progress(limit)
         return False
 
     @property
@@ -223,13 +223,13 @@ class _Rest:
 
     # Messages.
 
-    def _show_progress(self, limit: float, is_interrupted: bool) -> None:
+    def _show_progress(self, limit: float) -> None:
         spent, connection = self._spent, self._connection
         if not connection.is_streaming:
             line = f"waiting for the query: {spent:.0f} of {limit:g} s; a second Ctrl-C may cost a node restart"
             _tell(self._listener.discarding, line)
             return
-        if not self._is_explained and spent >= (_SMALL if is_interrupted else self._cleanup.limits.wait):
+        if not self._is_explained and spent >= self._cleanup.limits.wait:
             self._is_explained = True
             _tell(
                 self._listener.urgent_notice,

@@ -53,6 +53,10 @@ class ReplyTimeout:
 
     def __call__(self, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer, TimedOut."""
+        limits = self._link.limits
+        if not (silent or self.has_rows) and self._limit is None:  # the first wait for a short answer
+            self._time_asking_others = 0.0
+            return min(limits.step, limits.silence or _PAUSE, _PAUSE)
         self._check_after_gap(silent)
         # The time in which we ask the other nodes is silence, too, but the connection does not count it.
         if not silent:
@@ -60,7 +64,6 @@ class ReplyTimeout:
         silent += self._time_asking_others
         wait = self._next_wait(silent)
 
-        limits = self._link.limits
         if self._limit is not None:
             limit, left = self._limit, self.begun + self._limit - monotonic()
         elif limits.silence is not None:
