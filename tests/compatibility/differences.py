@@ -46,9 +46,11 @@ DIFFERENCES = [
     Difference(
         "Fields, settings and errors were missing. They were added after the others; these tests allow no more.",
         {
+            "ec9dea1": """test_nodes_in_json_has_a_fixed_set_of_keys_for_every_node
+                test_nodes_in_other_formats_shows_the_same test_the_dot_commands_do_the_same_as_the_commands
+                test_a_cluster_that_is_well_exits_with_0""",
             "45629e6": "test_every_setting_is_shown_with_its_origin",
-            "e150fa5": """test_a_cluster_that_is_well_exits_with_0 test_a_program_gets_an_object_for_each_directory
-                test_every_class_of_a_failure_has_a_row""",
+            "e150fa5": "test_a_program_gets_an_object_for_each_directory test_every_class_of_a_failure_has_a_row",
             "d110a99": "test_the_tree_in_the_docstring_is_the_tree",
         },
     ),
@@ -63,6 +65,23 @@ DIFFERENCES = [
             "0ea4518": """test_a_file_in_another_format_is_not_taken_for_csv
                 test_an_object_without_keys_names_no_columns""",
         },
+    ),
+    Difference(
+        "Some test writes made a database, which ruined older members. The one kind that is left drops no table.",
+        {"ec9dea1": "test_maintenance_and_recovery_log_their_steps"},
+    ),
+    Difference(
+        "On dqlite 1.18.2 and later, a result that was dropped, or flowed for longer than --wait, was given up.",
+        {
+            "ec9dea1": """test_a_result_without_an_end_is_cut_off_with_a_notice
+                test_rows_that_nobody_reads_take_the_transaction_along_and_that_is_said""",
+        },
+        sometimes=True,
+    ),
+    Difference(
+        "On dqlite 1.18.2 and later, time alone ended the read transaction of a program.",
+        {"ec9dea1": "test_a_forgotten_connection_with_unread_rows_ends_no_node"},
+        sometimes=True,
     ),
     Difference(
         "A backup that had a text with a NUL could not be restored.",
