@@ -376,7 +376,7 @@ def test_the_nodes_fit_a_terminal_of_eighty_columns(fresh_cluster: ClusterFactor
     leader = leader_of(cluster)
     with Terminal("-s", servers(cluster), "db", home=tmp_path, columns=80) as terminal:
         lines = terminal.run(".nodes")
-        assert len(lines) == 7
+        assert len(lines) == 8  # the table, and the release below it
         cells = [cell.strip() for cell in lines[2 + leader].split("|")[1:-1]]
         node = cluster.nodes[leader - 1]
         assert cells[:4] == [f"{node.id:x}", node.address, "voter", "yes"]
