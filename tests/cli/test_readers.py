@@ -33,7 +33,7 @@ pytestmark = pytest.mark.servers(since="1.18.2")
 ROWS = 4000  # of 4 KB: more than the system's buffers hold
 COUNT = "WITH s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT {})"
 ALL = "SELECT n, b FROM t"
-ENDLESS = f"{COUNT.format(-1)} SELECT n, b FROM s, t"
+ENDLESS = f"{COUNT.format(-1)} SELECT n, b FROM s CROSS JOIN t"  # in this order, or some SQLites send no row
 LINES = [f"{n}|{'00' * 2000}" for n in range(1, ROWS + 1)]
 
 
