@@ -83,7 +83,11 @@ def main(arguments: list[str]) -> int:
     with TemporaryDirectory() as directory, ThreadPoolExecutor(options.workers) as pool:
         source = _check_out(options.commit, Path(directory)) if options.commit else ROOT
         played = pool.map(partial(_play, source, options), [known[name] for name in names])
-        reports = [report for report in played if report]
+        reports: list[Report] = []
+        try:
+            reports.extend(report for report in played if report)
+        except KeyboardInterrupt:
+            print("The scenes that have begun are being finished.", flush=True)
     verdicts = Counter(report.verdict for report in reports)
     print(f"\n{len(reports)} of {len(names)} scenes were played, in {time.monotonic() - begun:.0f} s")
     for verdict in SOUND, BOTH_FAIL, WORSE, MISBEHAVED:

@@ -76,6 +76,7 @@ def play(release: str, pages: int, clients: list[list[Job]], dqshell: Dqshell | 
         do = partial(_by_hand, cluster)
         if dqshell:
             dqshell.variables["DQSHELL_SERVERS"] = ",".join(cluster.addresses)
+            dqshell.keeps_results = False
             do = partial(_with_dqshell, cluster, dqshell, threading.Lock())
         with application.writing(), ThreadPoolExecutor(len(clients)) as pool:
             done = list(pool.map(lambda jobs: [(job, do(job)) for job in jobs], clients))

@@ -150,8 +150,9 @@ class Cluster:
         if offline := self.offline():
             raise Damage(f"these members are offline: {', '.join(offline)}")
         self.first.client(f"init --empty {instance} --storage pool --config security.privileged=true")
-        if lost := self._confirmed - set(self.first.ask("GET", "/1.0/profiles")):
-            raise Damage(f"{len(lost)} of {len(self._confirmed)} confirmed profiles are lost")
+        confirmed = set(self._confirmed)  # the writer may still be at work
+        if lost := confirmed - set(self.first.ask("GET", "/1.0/profiles")):
+            raise Damage(f"{len(lost)} of {len(confirmed)} confirmed profiles are lost")
 
     def check_aftermath(self) -> None:
         """Raise Damage unless the cluster works after a snapshot on each voter and a restart of all members."""

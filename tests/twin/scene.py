@@ -45,6 +45,7 @@ class Dqshell:
         self._top = top
         self.variables = surroundings(PYTHONPATH=str(source), TMPDIR=str(top))
         del self.variables["DQSHELL_CREATE"]
+        self.keeps_results = True  # stdout goes into the transcript, too
         self.transcript: list[str] = []
         self.faults: list[str] = []
         self.forget()
@@ -66,7 +67,7 @@ class Dqshell:
             process = subprocess.Popen(
                 [sys.executable, *words],
                 stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
+                stdout=messages if self.keeps_results else subprocess.DEVNULL,
                 stderr=messages,
                 env=self.variables,
                 cwd=home,
