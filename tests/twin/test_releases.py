@@ -19,7 +19,7 @@ pytestmark = pytest.mark.mixed
 def loaded_releases(cluster: Sandbox) -> list[str]:
     pids = processes.find(cluster.directory)
     maps = [Path(f"/proc/{pids[node.home]}/maps").read_text() for node in cluster.nodes]
-    return [re.findall(r"/(\w+)/root/usr/\S+/libdqlite", text)[0] for text in maps]
+    return [re.findall(r"\.servers/(\w+)/\S+/libdqlite", text)[0] for text in maps]
 
 
 def test_each_node_keeps_its_release_and_takes_snapshots() -> None:

@@ -34,8 +34,8 @@ _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=Kind("NODE"))
-@click.option("--strict", is_flag=True, help="exit with 7 unless NODE can go down and all other members are in service")
 @change_options
+@click.option("--strict", is_flag=True, help="exit with 7 unless NODE can go down and all other members are in service")
 @no_proof_option
 @format_option
 def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool, format: str | None) -> None:

@@ -208,7 +208,12 @@ class Connection:
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
         self.has_only_read = False
-        if self._autocommit or not may_begin or ends or statement.verb in _BEGIN_NO_TRANSACTION:
+        if may_begin and not ends:
+            self._begin_for(statement)
+
+    def _begin_for(self, statement: Statement) -> None:
+        """Begin a transaction, if the settings demand one for this statement."""
+        if self._autocommit or statement.verb in _BEGIN_NO_TRANSACTION:
             return
         # Python's sqlite3 begins a transaction only before INSERT, REPLACE, UPDATE and DELETE.
         if self._begin != "sqlite3" or statement.changes_rows:
