@@ -16,7 +16,7 @@ from typing import Any
 from ..cluster.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
 from ..cluster.target import Target
 from ..copies.dump import Lags, NotSafe, fetch
-from ..copies.followers import Followers
+from ..copies.followers import Followers, leader_for
 from ..driver import STANDBY, VOTER, Connection, Listener
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
@@ -237,7 +237,7 @@ class Comparison:
             connection = self._target.network.connect(address)
         with connection:
             with _errors_of_node():
-                has_leader = bool(connection.leader().address)
+                has_leader = bool(leader_for(connection))
 
             def take() -> None:
                 with _errors_of_node(), suppress(ProgrammingError):  # the node has no such database

@@ -51,7 +51,7 @@ from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
 from ..wording import readable_size
 from .by_sql import copy_pages, copy_rows, sends_pages
-from .followers import Followers
+from .followers import Followers, leader_for
 
 _log = Logger(__name__)
 
@@ -281,7 +281,7 @@ class _Copy:
             reason = "this node may have kept a commit that the others do not have"
             raise self._refusal(reason, "Restart it first.", NotSafeNow)
         try:
-            if address := follower.leader().address:
+            if address := leader_for(follower):
                 with self._network.connect(address) as leader:
                     spares = [member.address for member in leader.cluster() if member.role not in (VOTER, STANDBY)]
                     if follower.address not in spares:  # a spare gets no entries, so it may be at any moment

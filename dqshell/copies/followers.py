@@ -5,21 +5,47 @@ moment when it was not, and only a copy could show how far it is. It would have 
 has grown beyond 1,000 pages. That is likely only if the database is not much larger, as after shrinking.GROW.
 
 A voter that gets no whole message from its leader stops naming it after the election timeout. So one that still names
-it after that time has received what was on its way. This is no proof: it may work through a long backlog.
+it after that time has received what was on its way. This is no proof: it may work through a long backlog. A
+stand-by gives no such sign, and is only given the time.
 """
 
 from __future__ import annotations
 
 from time import monotonic
 
-from ..driver import Connection, Listener
+from ..driver import STANDBY, VOTER, Connection, Listener, Network
 from ..driver.quirks.shrinking import CHECKPOINT, Shape
+from ..errors import Abandoned, DatabaseError, Interrupted
 from ..system.interrupts import sleep
 
 ELECTION_TIMEOUT = 7.0  # seconds; dqlite's default is between 3 and 6, and is checked twice a second
 
 _FAR_BEYOND = 3 * CHECKPOINT  # pages
 _POLL = 0.1  # seconds
+_STEP = 5.0  # seconds for a voter to answer
+
+
+def leader_for(follower: Connection) -> str:
+    """The address of the node's leader; "" if it has none. Raises DatabaseError.
+
+    Only voters name their leader. For a stand-by, the voters that it lists are asked.
+    """
+    if address := follower.leader().address:
+        return address
+    roles = {member.address: member.role for member in follower.cluster()}
+    if roles.get(follower.address) != STANDBY:
+        return ""
+    network = Network(min(follower.timeout, _STEP), follower.dial)
+    for voter in (address for address, role in roles.items() if role == VOTER):
+        try:
+            with network.connect(voter) as connection:
+                if address := connection.leader().address:
+                    return address
+        except (Interrupted, Abandoned):
+            raise
+        except DatabaseError:
+            continue
+    return ""
 
 
 class Followers:
@@ -39,7 +65,7 @@ class Followers:
         if shape.pages >= _FAR_BEYOND:
             return True
         try:
-            while follower.leader().address:
+            while leader_for(follower):
                 if monotonic() >= end:
                     return True
                 self._listener.waiting(f"giving {follower.address} {end - monotonic():.0f} s to catch up")

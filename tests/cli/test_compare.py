@@ -222,3 +222,18 @@ def test_stopped_nodes_are_compared_up_to_their_last_common_entry(fresh_cluster:
     assert (done.code, done.stdout.count("has the same data")) == (0, 2), done
     one = within("compare", "--directory", cluster.nodes[0].home)
     assert (one.code, "a second --directory" in one.stderr) == (2, True)
+
+
+def test_a_standby_is_compared_although_it_names_no_leader(fresh_cluster: ClusterFactory, database: str) -> None:
+    cluster = fresh_cluster(1, spares=1)
+    servers = ("-s", cluster.addresses[0])
+    assert within(*servers, "assign", "--yes", cluster.addresses[1], "standby").code == 0
+    assert within(*servers, database, stdin=SCHEMA).code == 0
+    done = within(*servers, "compare", database, "-f", "json")
+    assert (done.code, [one["state"] for one in json.loads(done.stdout)]) == (0, ["same"]), done
+
+    cluster.stop(2)
+    assert alter(Path(cluster.nodes[1].home), b"the title 77", b"the tittle 7")
+    cluster.start(2)
+    done = within(*servers, "compare", database, "--wait", "3")
+    assert (done.code, "the tittle 7" in done.stdout) == (6, True), done
