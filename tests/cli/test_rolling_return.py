@@ -7,10 +7,13 @@ import re
 import shlex
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from dqshell.cluster.administrator import Administrator
+from dqshell.cluster.rolling.run import RollingRestart
 from dqshell.driver import STANDBY, VOTER, Connection, Session
 from dqshell.errors import Refused
 from dqshell.output.console import Console
@@ -243,3 +246,31 @@ def test_a_voter_that_the_application_has_chosen_meanwhile_does_not_fail_the_nex
     lxd.reboot = reboot
     done = lxd.roll(*LXD, second, third)
     assert (done.code, sorted(lxd.asked)) == (0, [second, third]), done
+
+
+def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster, tmp_path, monkeypatch) -> None:
+    cluster = fresh_cluster(1, spares=1)
+    site, spare = Site(cluster, tmp_path), cluster.addresses[1]
+    members, put_back = Administrator.members, RollingRestart._put_back
+
+    def machine():
+        wait_until(lambda: bool(site.asked), "the command does not run")
+        restart(cluster, spare)
+
+    def while_frozen(admin):
+        monkeypatch.setattr(Administrator, "members", members)
+        cluster.pause(2)
+        try:
+            return members(admin)
+        finally:
+            cluster.resume(2)
+
+    def put_back_after_a_miss(*arguments):
+        monkeypatch.setattr(Administrator, "members", while_frozen)
+        return put_back(*arguments)
+
+    monkeypatch.setattr(RollingRestart, "_put_back", put_back_after_a_miss)
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(machine)
+        done = site.run("rolling-restart", "--yes", "--stable", "0", "--timeout", "2", "--exec", site.command, spare)
+    assert (done.code, site.roles_and_weights()) == (0, [("voter", 0), ("spare", 0)]), done

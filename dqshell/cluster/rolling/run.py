@@ -18,7 +18,7 @@ from ..drain_marker import DrainMarker
 from ..plan import AssignStep, Members, Plan
 from ..quorum import Member
 from ..quorum_check import QuorumCheckStep, is_needed, why_impossible
-from ..undrain import Undrain, has_lent_vote
+from ..undrain import Undrain, has_lent_vote, wait_until_back
 from .command import may_have_worked
 from .options import Options
 from .planner import Planner
@@ -32,6 +32,7 @@ from .state import Phase, Turn
 _log = Logger(__name__)
 
 _REPLANS = 3  # for each node
+_LOOKS = 3  # that a node which is back may miss
 _REBALANCE = 2.0  # seconds for a product to finish its own changes of the roles
 
 
@@ -224,9 +225,18 @@ class RollingRestart:
         finally:
             target.wait = usual
 
+    def _look_at(self, node: Member) -> tuple[Members, Member]:
+        """A look in which the node answers. Any other would not show its marker, which would then stay."""
+        for _ in range(_LOOKS):
+            _, members = self._admin.members()
+            node = still_present(members, node.id, node.address)
+            if node.answers:
+                return members, node
+            wait_until_back(self._admin, node)
+        raise Refused(f"{node.address} answers only now and then, so it stays drained", advice="Look at its log.")
+
     def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
-        _, members = self._admin.members()
-        node = still_present(members, node.id, node.address)
+        members, node = self._look_at(node)
         if node.marker not in (None, DrainMarker(turn.marker)):
             raise Refused(f"{node.address} was {node.marker}", advice="Wait until that maintenance has ended.")
         back = Undrain(members, node, drains.find(node, members), self._roles_before, has_restarted=True)
