@@ -16,12 +16,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from ..driver.quirks.releases import Releases
+from ..driver.quirks.releases import CANNOT_DELETE, Releases
 from ..storage.damage import DELETED, Finding
 from ..storage.description import DataDirectory
 from .diagnosis import Diagnosis
-
-_DELETING = Releases("1.18.3", "")
 
 
 def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Iterator[tuple[Diagnosis, bool]]:
@@ -35,7 +33,7 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
     if not directory.has_all_pages or not (in_snapshot or directory.deleted):
         return
     version = library()
-    is_new = bool(version) and Releases(version, version).may(_DELETING)
+    is_new = bool(version) and not Releases(version, version).may(CANNOT_DELETE)
     if snapshot and snapshot.half_deleted:
         finding = Finding(snapshot.file, DELETED, f"it has the pages of the deleted {_named(snapshot.half_deleted)}")
         means = "The node starts with dqlite up to 1.18.2, but not with a later release."

@@ -9,7 +9,7 @@ import pytest
 from dqshell.driver import Listener, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS, MIXES_DATABASES, Releases
-from dqshell.driver.routing import link
+from dqshell.driver.routing import link, member_releases
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
@@ -79,7 +79,8 @@ def test_only_a_create_in_an_empty_database_is_announced(
 def test_who_creates_a_database_is_warned_where_servers_may_not_survive_a_second_one(
     server: Releases, cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(link, "identify", lambda connection: server)
+    for module in link, member_releases:
+        monkeypatch.setattr(module, "identify", lambda connection: server)
     heard = AgreeingNotices()
     with Session(cluster.addresses, database, listener=heard) as session:
         session.run("SELECT 1")

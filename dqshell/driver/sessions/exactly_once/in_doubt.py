@@ -19,6 +19,7 @@ from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
+from ...node.advice import is_only_voter
 from ...node.connection import Connection
 from ...routing.cluster_identity import another_cluster, shared
 from ...routing.link import Link
@@ -54,7 +55,10 @@ class Doubts:
     def advice(self) -> str:
         """What the user should do about a transaction that stays in doubt."""
         if self._journal is None:
-            by_hand = how_to_find_out(shell_command, may_arrive=True, database=self._database)
+            link = self._link
+            is_alone = is_only_voter(link.members)
+            node = (link.address or link.before) if is_alone else None
+            by_hand = how_to_find_out(shell_command, True, self._database, node, is_alone)
             return f"{by_hand} If this session goes on, it finds out by itself as soon as there is a leader."
         return (
             "Do not run it again yet. To find out whether it was applied, run "
