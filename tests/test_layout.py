@@ -39,7 +39,7 @@ MAY_IMPORT = {
         *("kube", "past", "output", "render", "sandbox", "datadir", "cluster", "products", "driver", "config", "system")
     },
     "kube": {"past", "render", "copies", "datadir", "cluster", "products", "driver", "system"},
-    "files": {"sql", "output", "render", "cluster", "driver", "config", "system"},
+    "files": {"sql", "output", "render", "copies", "cluster", "driver", "config", "system"},
     "sql": {"output", "render", "driver", "config", "system"},
     "archive": {"past", "datadir", "cluster", "storage", "system"},
     "compare": {"past", "copies", "datadir", "cluster", "driver", "storage", "system"},

@@ -112,7 +112,7 @@ def recent_members(view: View, target: Target) -> Sequence[Listed]:
     is_recent = known.asked_at is not None and monotonic() - known.asked_at < _RECENT
     if is_recent or not view.leader_is_confirmed:
         return known.members
-    if _has_database(view, target.network):
+    if known.members or _has_database(view, target.network):
         known.members = ask(view, target.network).members or known.members
     known.asked_at = monotonic()
     return known.members

@@ -6,6 +6,8 @@ from time import monotonic
 
 from ..driver import Listener
 from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
+from ..driver.routing.cluster_cache import Databases
+from ..driver.routing.databases import look_up
 from ..driver.routing.member_releases import risk_of_another_database
 from ..errors import Busy, DatabaseError, NoLeader, Refused
 from ..system.log import Logger
@@ -16,7 +18,9 @@ from .target import Target
 _log = Logger(__name__)
 
 
-def prove_write(database: str, view: View, target: Target, listener: Listener, readonly: bool) -> tuple[float, str]:
+def prove_write(
+    database: str, view: View, target: Target, listener: Listener, readonly: bool, known: Databases
+) -> tuple[float, str]:
     """Write something that changes nothing. Returns the milliseconds it took, and the problem, or "".
 
     Setting `PRAGMA user_version` to its present value is written like any change, so a majority of the voters must
@@ -33,7 +37,7 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
             kind = identify(connection)
             members = connection.cluster()
         network = target.network
-        if risk_of_another_database(kind, members, network) and not has_database(database, view, network):
+        if risk_of_another_database(kind, members, network) and not _is_there(database, view, target, known, listener):
             raise Refused(f"there is no database {database!r}")
         with target.session(database, listener, readonly=readonly, create=False) as session:
             session.limits.statement = target.wait  # a leader with a full disk may never answer
@@ -52,6 +56,21 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
         _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
         problem = f"a write to {database!r} failed: {error.message}"
     return (monotonic() - begun) * 1000, problem
+
+
+def _is_there(database: str, view: View, target: Target, known: Databases, listener: Listener) -> bool:
+    """Whether the database may be opened. Only for a name that nothing vouches for, a node makes a copy."""
+    leader, network = view.leader, target.network
+    if leader is None:
+        return database in known.vouched or has_database(database, view, network)
+    if known.has(database, leader.members):
+        return True
+    if database in known.vouched:
+        return look_up(database, leader.address, leader.members, network, known, listener) == database
+    if not has_database(database, view, network):
+        return False
+    known.add(database, leader.members)
+    return True
 
 
 def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, voters: int) -> str:

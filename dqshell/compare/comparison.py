@@ -9,15 +9,14 @@ import os
 from array import array
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from io import FileIO
 from time import monotonic
-from typing import Any
 
 from ..cluster.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
 from ..cluster.target import Target
-from ..copies.dump import Lags, NotSafe, fetch
-from ..copies.followers import Followers, leader_for
-from ..driver import STANDBY, VOTER, Connection, Listener
+from ..copies.dump import CopyOptions, Lags, NotSafe, fetch
+from ..copies.followers import leader_for
+from ..copies.scratch_copy import ScratchWriter
+from ..driver import STANDBY, VOTER, Connection
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..past.btree import free_pages
@@ -37,20 +36,6 @@ _PAUSE = 0.1  # seconds between two copies
 _COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
 
 
-class _ScratchWriter(FileIO):
-    """An open temporary file that writes all bytes, or raises MachineError. A disk that fills up takes only a part."""
-
-    def __init__(self, descriptor: int) -> None:
-        super().__init__(descriptor, "r+", closefd=False)
-
-    def write(self, data: Any) -> int:
-        rest = memoryview(data)
-        with scratch_space():
-            while rest:
-                rest = rest[super().write(rest) :]
-        return len(data)
-
-
 class _NodeCopy(Pages):
     """A node's copy of a database, in a temporary file, with a hash of each page."""
 
@@ -65,7 +50,7 @@ class _NodeCopy(Pages):
         progress: ReportProgress,
         leader_of: Target | None = None,
         begun: Callable[[], object] = bool,
-        followers: Followers | None = None,
+        options: CopyOptions | None = None,
     ) -> None:
         """Make a new copy. The arguments are those of `fetch`, and it raises the same."""
         has_it = bool(self.hashes)
@@ -74,8 +59,8 @@ class _NodeCopy(Pages):
         self.file.seek(0)
         with scratch_space():
             wal = scratch_file()
-        with wal, _ScratchWriter(self.file.fileno()) as to_main, _ScratchWriter(wal.fileno()) as to_wal:
-            fetch(connection, database, to_main, to_wal, progress, leader_of, begun, has_it=has_it, followers=followers)
+        with wal, ScratchWriter(self.file.fileno()) as to_main, ScratchWriter(wal.fileno()) as to_wal:
+            fetch(connection, database, to_main, to_wal, progress, leader_of, begun, has_it=has_it, options=options)
             try:
                 self._read(ByteSource(self.file), ByteSource(wal))
             except Damaged as error:
@@ -98,7 +83,7 @@ class _NodeCopy(Pages):
 class Comparison:
     """Compares a database on running nodes with the leader's.
 
-    `connect` makes a connection to the leader. With `readonly`, no mark (a test write) is ever written.
+    `connect` makes a connection to the leader. If the `options` are read-only, no mark (a test write) is written.
     """
 
     def __init__(
@@ -107,12 +92,10 @@ class Comparison:
         database: str,
         connect: Callable[[], Connection],
         progress: ReportProgress,
-        listener: Listener | None = None,
-        readonly: bool = False,
+        options: CopyOptions,
     ) -> None:
-        self._listener = listener or Listener()
-        self._readonly = readonly
-        self._followers = Followers(self._listener)
+        self._listener = options.listener
+        self._options = options
         self._target = target
         self._database = database
         self._connect = connect
@@ -209,7 +192,7 @@ class Comparison:
             self._copy_node(address, node, None)
             return node.read(1) or b""
 
-        if self._readonly:
+        if self._options.readonly:
             return Mark.IMPOSSIBLE, "this session is read-only, and makes no test write"
         if not may_overwrite:
             return Mark.IMPOSSIBLE, "a test write would overwrite the first page, which differs"
@@ -242,7 +225,7 @@ class Comparison:
             def take() -> None:
                 with _errors_of_node(), suppress(ProgrammingError):  # the node has no such database
                     try:
-                        node.take(connection, self._database, self._progress, followers=self._followers)
+                        node.take(connection, self._database, self._progress, options=self._options)
                     except NotSafe as error:
                         if has_leader or not error.is_passing:
                             raise
@@ -251,7 +234,7 @@ class Comparison:
                 take()
             else:
                 # `take` runs as soon as the leader has made its copy, before that has arrived.
-                leader.take(self._leader, self._database, self._progress, self._target, take)
+                leader.take(self._leader, self._database, self._progress, self._target, take, self._options)
         return has_leader
 
 

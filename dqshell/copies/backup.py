@@ -32,8 +32,7 @@ from ..system.interrupts import look
 from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
-from .dump import fetch, no_database
-from .followers import Followers
+from .dump import CopyOptions, fetch, no_database
 
 if TYPE_CHECKING:
     from ..datadir.data_places import DataPlace
@@ -113,12 +112,12 @@ def back_up(
     role: str,
     progress: ReportProgress,
     leader_of: Target | None = None,
-    followers: Followers | None = None,
+    options: CopyOptions | None = None,
     notice: Notice = str,
 ) -> Manifest:
-    """Copy the node's database to the file `path`, and its description to PATH.json.
+    """Copy the node's database to the file `path`, and its description to PATH.json. Closes the connection.
 
-    At the end, both files exist, or neither; but see `check_copy`. `leader_of`, `followers`: see `dump`.
+    At the end, both files exist, or neither; but see `check_copy`. `leader_of`: see `dump`.
     Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
     """
     for log in (path + "-wal", path + "-journal"):
@@ -135,11 +134,10 @@ def back_up(
         try:
             wal = _create_private(wal_path)
             try:
-                fetch(
-                    connection, database, main.file, wal, progress, leader_of, rows_to=main.partial, followers=followers
-                )
+                fetch(connection, database, main.file, wal, progress, leader_of, rows_to=main.partial, options=options)
             finally:
                 close(wal)
+            connection.close()  # only then does the node free its own copy
             _merge_wal(main.partial, progress)
             # A SELECT with a wrong database name leaves an empty file.
             if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION)):

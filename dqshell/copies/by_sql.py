@@ -1,7 +1,7 @@
 """Copy a database from the leader with queries instead of DUMP: page by page, or row by row.
 
 Pages give the same file as DUMP, but only servers whose SQLite has the table sqlite_dbpage can send them. Rows give the
-same content in a new file, as VACUUM does. Both are frozen first (see snapshot_reads.py), so they show one moment.
+same content in a new file, as VACUUM does. Each copy shows one moment. dump.py chooses among them.
 """
 
 from __future__ import annotations
@@ -13,32 +13,34 @@ from typing import Any, BinaryIO
 
 from ..driver import Connection
 from ..driver.quirks.shrinking import when_unlocked
-from ..driver.sessions.snapshot_reads import Frozen, SnapshotQuery
 from ..errors import Error, ProgrammingError
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
+from ..sqltext.subquery import Subquery
 from ..system.interrupts import look
 from ..wire.rows import Rows
 from ..wire.values import Params
+from .locked_copy import store
 
 _WIDE = 250  # pages in a row of the result; a server sends each row by itself, which costs more than a page
 _AT_ONCE = 8 * _WIDE  # pages in a result; an interrupt waits for its end
+_FEW = 32  # pages; their result fits into the buffers of the sockets, so the query ends even if we stop reading
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
 _PAGE = "(SELECT data FROM sqlite_dbpage WHERE pgno = n + {number}) AS _"
-_FROZEN_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
-_ALL_PAGES = SnapshotQuery("SELECT data FROM sqlite_dbpage", 1)
-_SIZE = SnapshotQuery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
+_STORED_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
+_ALL_PAGES = Subquery("SELECT data FROM sqlite_dbpage", 1)
+_SIZE = Subquery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
-_ALL_SETTINGS = SnapshotQuery("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
+_ALL_SETTINGS = Subquery("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
 
 # Texts travel as hex digits, because the protocol ends them at a NUL. An expression has no declared type, so the server
 # does not convert its value, or crash on it.
 _SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
-Freeze = Callable[[Sequence[SnapshotQuery], object], Frozen | None]
-"""`driver.sessions.snapshot_reads.freeze` for the leader and the database at hand."""
+Copied = Callable[[int, int], object]
+"""Is called with the bytes that were copied so far, and with their total."""
 
 
 def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
@@ -60,52 +62,65 @@ def sends_pages(leader: Connection) -> bool:
 
 @contextmanager
 def _transaction(leader: Connection) -> Iterator[None]:
-    """A read transaction, for what cannot be frozen. After a failure, the caller must close the connection."""
+    """A read transaction. After a failure, the caller must close the connection."""
     when_unlocked(leader, lambda: leader.exec("BEGIN"))
     yield
     when_unlocked(leader, lambda: leader.exec("ROLLBACK"))
 
 
-def copy_pages(
-    leader: Connection,
-    freeze: Freeze,
-    file: BinaryIO,
-    begun: Callable[[Connection], object],
-    copied: Callable[[int, int], object],
-) -> None:
-    """Write all pages into the file. Raises DatabaseError, OSError.
+def copy_pages(leader: Connection, file: BinaryIO, copied: Copied, *, with_lock: bool) -> None:
+    """Write all pages into the file, in a read transaction or as locked_copy.py says. Raises Error, OSError."""
 
-    When the moment of the copy is fixed, `begun` is called with the connection that will carry it. `copied` is called
-    with the bytes so far and in all.
-    """
-
-    def copy(source: Connection, size_sql: str, page_sql: str, table: str = "") -> None:
-        [(pages, page_size)] = _fetch_all(source, size_sql)
-        begun(source)
+    def copy(size_sql: str, page_sql: str, table: str = "") -> None:
+        [(pages, page_size)] = _fetch_all(leader, size_sql)
         wide = min(_WIDE, pages)
         sql = _PAGES.format(wide, ",".join(page_sql.format(table=table, number=number) for number in range(wide)))
-        size = 0
         for first in range(1, pages + 1, _AT_ONCE):
-            for rows in _query(source, sql, (first, min(first + _AT_ONCE - 1, pages))):
-                for row in rows:  # the last one ends with NULLs
-                    size += file.write(b"".join([page for page in row if isinstance(page, bytes)]))
-                copied(size, pages * page_size)
-        if size != pages * page_size:
-            raise Error(f"{leader.address} sent {size:,} bytes for {pages:,} pages")
+            for rows in _query(leader, sql, (first, min(first + _AT_ONCE - 1, pages))):
+                for row in rows:
+                    _write_pages(file, row)
+                copied(file.tell(), pages * page_size)
+        _check_size(leader, file, pages, page_size)
 
-    if frozen := freeze([_SIZE, _ALL_PAGES], None):
-        with frozen.connection:
-            copy(frozen.connection, frozen.queries[0], _FROZEN_PAGE, frozen.tables[1])
+    if with_lock:
+        size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
+        copy(f"SELECT * FROM {size_table}", _STORED_PAGE, page_table)
     else:
         with _transaction(leader):
-            copy(leader, _SIZE.sql, _PAGE)
+            copy(_SIZE.sql, _PAGE)
 
 
-def copy_rows(leader: Connection, freeze: Freeze, path: str, progress: Callable[[str], object]) -> None:
+def copy_pages_if_idle(leader: Connection, file: BinaryIO, copied: Copied) -> bool:
+    """The same with neither a transaction nor the lock. Returns False, and an empty file, if somebody commits."""
+    [(pages, page_size, version)] = _fetch_all(leader, f"{_SIZE.sql}, pragma_data_version")
+    wanted = ",".join(_PAGE.format(number=number) for number in range(_FEW))
+    sql = f"SELECT data_version, {wanted} FROM pragma_data_version, (SELECT ?1 AS n)"
+    for first in range(1, pages + 1, _FEW):
+        [(version_now, *row)] = _query(leader, sql, [first]).fetchall()
+        if version_now != version:
+            file.seek(0)
+            file.truncate()
+            return False
+        _write_pages(file, row)
+        copied(file.tell(), pages * page_size)
+    _check_size(leader, file, pages, page_size)
+    return True
+
+
+def _write_pages(file: BinaryIO, row: Sequence[object]) -> None:
+    file.write(b"".join([page for page in row if isinstance(page, bytes)]))  # the last row ends with NULLs
+
+
+def _check_size(leader: Connection, file: BinaryIO, pages: int, page_size: int) -> None:
+    if file.tell() != pages * page_size:
+        raise Error(f"{leader.address} sent {file.tell():,} bytes for {pages:,} pages")
+
+
+def copy_rows(leader: Connection, path: str, progress: Callable[[str], object], *, with_lock: bool) -> None:
     """Make the same database in the empty file `path`. Raises DatabaseError, Error."""
     try:
         with closing(sqlite3.connect(path, isolation_level=None)) as copy:
-            _RowCopy(leader, copy, progress).run(freeze)
+            _RowCopy(leader, copy, progress).run(with_lock)
     except (sqlite3.Error, UnicodeEncodeError) as error:
         raise Error(
             f"the database must be copied row by row, and SQLite {sqlite3.sqlite_version} on this machine failed: "
@@ -122,19 +137,21 @@ class _RowCopy:
         self._copy = copy
         self._progress = progress
 
-    def run(self, freeze: Freeze) -> None:
+    def run(self, with_lock: bool) -> None:
         leader = self._leader
-        [(version,)] = _fetch_all(leader, "PRAGMA schema_version")
-        objects, columns, queries = self._plan()
-        if frozen := freeze(queries, version):
-            with frozen.connection:
-                self._build(frozen.connection, objects, columns, frozen.queries)
-        else:
+        if not with_lock:
             with _transaction(leader):
-                objects, columns, queries = self._plan()  # again, because the schema may have changed since
-                self._build(leader, objects, columns, [query.sql for query in queries])
+                objects, columns, queries = self._plan()
+                self._build(objects, columns, [query.sql for query in queries])
+            return
+        settings = _fetch_all(leader, _ALL_SETTINGS.sql)
+        objects, columns, queries = self._plan()
+        stored = [f"SELECT * FROM {table}" for table in store(leader, queries)]
+        if _fetch_all(leader, stored[0]) != settings:
+            raise Error("the schema was changed just as the copy began, so none was made", advice="Run it again.")
+        self._build(objects, columns, stored)
 
-    def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[SnapshotQuery]]:
+    def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[Subquery]]:
         """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
         schema = SchemaReader(lambda sql, params: _fetch_all(self._leader, sql, *params))
         objects = schema.objects()
@@ -142,20 +159,18 @@ class _RowCopy:
         tables = sorted(schema.stored_tables(), key=lambda table: table.name == "sqlite_sequence")
         columns = {table.name: _copied_columns(table) for table in tables}
         queries = [
-            SnapshotQuery(
+            Subquery(
                 f"SELECT {', '.join(map(_SELECTED.format, table_columns))} FROM main.{quoted(name)}", len(table_columns)
             )
             for name, table_columns in columns.items()
         ]
         return objects, columns, [_ALL_SETTINGS, *queries]
 
-    def _build(
-        self, source: Connection, objects: list[SchemaObject], columns: dict[str, list[str]], queries: list[str]
-    ) -> None:
+    def _build(self, objects: list[SchemaObject], columns: dict[str, list[str]], queries: list[str]) -> None:
         """Write the settings, the tables with their rows, and the other objects into the copy."""
         copy = self._copy
         copy.create_function("from_hex", 1, bytes.fromhex)
-        [(*settings, version)] = _fetch_all(source, queries[0])
+        [(*settings, version)] = _fetch_all(self._leader, queries[0])
         for name, value in zip(_SETTINGS[:-1], settings, strict=True):
             copy.execute(f"PRAGMA {name}={value!r}")
         # With writable_schema, SQLite's own tables can be created like others.
@@ -168,7 +183,7 @@ class _RowCopy:
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
                 copy.execute(creating[name])
             copy.execute(f"DELETE FROM {quoted(name)}")
-            self._fill(name, columns[name], _stream_rows(source, select))
+            self._fill(name, columns[name], _stream_rows(self._leader, select))
         # An index without SQL belongs to a constraint, and was made with its table.
         for index in objects:
             if index.kind == "index" and index.sql:

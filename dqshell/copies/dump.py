@@ -2,11 +2,16 @@
 
 This is the only place that asks for a user's database on servers where DUMP may crash (see driver/quirks/shrinking.py):
 
-    node      database                        how
-    leader    large, and never vacuumed       DUMP
-    leader    any other                       its pages by SQL, if the server can; otherwise as for a follower
-    follower  safe, as its leader tells       DUMP; if it may have been vacuumed, after time to catch up
-    follower  not known to be safe            refused; but a backup takes a leader's rows by SQL
+    node      database                            how
+    leader    below 4 MB                          its pages by SQL, in a short read transaction
+    leader    never vacuumed, or above 33 MB      DUMP
+    leader    between, and perhaps vacuumed       its pages by SQL; but DUMP once somebody commits, because that makes
+                                                  up for a checkpoint which a reader has prevented
+    leader    above 4 MB, with auto_vacuum        its pages by SQL; once somebody commits, under the write lock
+    follower  safe, as its leader tells           DUMP; if it may have been vacuumed, after time to catch up
+    follower  not known to be safe                refused
+
+A leader that cannot send pages gets DUMP where that is known to be safe. Otherwise a backup takes its rows.
 """
 
 from __future__ import annotations
@@ -14,20 +19,20 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
-from functools import partial
+from dataclasses import dataclass, field
 from time import monotonic
 from typing import BinaryIO
 
 from ..cluster.target import Target
-from ..driver import STANDBY, VOTER, Connection, Network
+from ..driver import STANDBY, VOTER, Connection, Listener, Network
 from ..driver.node.crashes import may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
-from ..driver.quirks.shrinking import Shape, when_unlocked
-from ..driver.routing.databases import apply_log, found_by
+from ..driver.quirks.shrinking import CHECKPOINT, Shape, when_unlocked
+from ..driver.routing.cluster_cache import Databases
+from ..driver.routing.databases import apply_log, found_by, may_confuse
 from ..driver.routing.stale_reads import Voters
-from ..driver.sessions.snapshot_reads import freeze
 from ..errors import (
     Abandoned,
     Busy,
@@ -50,7 +55,7 @@ from ..system.progress import PREPARING, ReportProgress
 from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
 from ..wording import readable_size
-from .by_sql import copy_pages, copy_rows, sends_pages
+from .by_sql import copy_pages, copy_pages_if_idle, copy_rows, sends_pages
 from .followers import Followers, leader_for
 
 _log = Logger(__name__)
@@ -63,6 +68,27 @@ _NEEDS_MEMORY = "A node needs as much free memory as the database has."
 _OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe risks the crash."
 
 
+@dataclass
+class CopyOptions:
+    """What the copies of one command share.
+
+    listener   hears what was not checked, and that the write lock will be taken
+    readonly   the write lock must not be taken
+    databases  the names that need no check, for which some nodes would make a second copy
+    preparing  the seconds that a node has for its first byte, if not the usual ones
+    may_lock   False if a copy of only the leader is of no use, and so is not worth the write lock
+    """
+
+    listener: Listener = field(default_factory=Listener)
+    readonly: bool = False
+    databases: Databases | None = None
+    preparing: float | None = None
+    may_lock: bool = True
+
+    def __post_init__(self) -> None:
+        self.followers = Followers(self.listener)
+
+
 def dump(
     connection: Connection,
     database: str,
@@ -71,24 +97,22 @@ def dump(
     leader_of: Target | None = None,
     replace: bool = False,
     unsafe: bool = False,
-    followers: Followers | None = None,
+    options: CopyOptions | None = None,
 ) -> list[tuple[str, int]]:
     """Copy the database's files into `directory`, as DATABASE and DATABASE-wal. Returns their paths and sizes in bytes.
 
     Creates the directory if necessary, and leaves no file unless both are complete. `leader_of`: the cluster that the
     node must lead when the copy begins, so that it contains everything committed before. `replace`: overwrite existing
     files; otherwise they raise Refused. `unsafe`: ask also if that may crash the node; otherwise that raises
-    EndangersServer. `followers` waits for a node that does not lead, where that is necessary. Also raises ReadCutOff,
-    NotLeader, ProgrammingError if the database does not exist, and Error if a file cannot be written.
+    EndangersServer. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a
+    file cannot be written.
     """
     check_database(database)
     path = os.path.join(directory, database.replace("/", "%2F"))
     with explained("make", directory):
         os.makedirs(directory or ".", exist_ok=True)
     with AtomicFile(path, replace) as main, AtomicFile(path + "-wal", replace) as wal:
-        sizes = fetch(
-            connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe, followers=followers
-        )
+        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe, options=options)
         main.sync()
         wal.publish()  # first, because the main file alone looks complete, but lacks the latest changes
         main.publish()
@@ -107,11 +131,11 @@ def fetch(
     unsafe: bool = False,
     rows_to: str = "",
     has_it: bool = False,
-    followers: Followers | None = None,
+    options: CopyOptions | None = None,
 ) -> tuple[int, int]:
     """Write the node's copy of the database into two files. Returns their sizes. Memory use does not depend on them.
 
-    `begun`: called when the node has made its copy, and before it arrives. `rows_to`: the path of `main`, if a new file
+    `begun`: called as soon as possible after the moment of the copy. `rows_to`: the path of `main`, if a new file
     with the same rows will do where nothing else is safe. `has_it`: the node has sent this database before, so
     the name need not be checked again. Raises as `dump` does.
     """
@@ -119,7 +143,7 @@ def fetch(
     if leader_of is not None:
         _confirm_leader(connection, leader_of, progress)
     try:
-        copy = _Copy(connection, database, (main, wal), progress, begun, followers)
+        copy = _Copy(connection, database, (main, wal), progress, begun, options or CopyOptions())
         sizes = copy.run(leader_of is not None, unsafe, rows_to, has_it)
     except OutcomeUnknown as error:
         incomplete = error.amended(detail="the copy was incomplete, and was deleted")
@@ -202,7 +226,7 @@ class _Copy:
         files: tuple[BinaryIO, BinaryIO],
         progress: ReportProgress,
         begun: Callable[[], object],
-        followers: Followers | None,
+        options: CopyOptions,
     ) -> None:
         self._connection = connection
         self._network = Network(connection.timeout, connection.dial)
@@ -210,8 +234,9 @@ class _Copy:
         self._files = files
         self._progress = progress
         self._begun = begun
-        self._followers = followers or Followers()
+        self._options = options
         self._told = 0.0  # when the progress was last reported
+        self._preparing = options.preparing or max(connection.timeout, PREPARING)
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
@@ -223,10 +248,10 @@ class _Copy:
         connection = self._connection
         database = self._database
         releases = identify(connection)
-        connection.timeout = max(connection.timeout, PREPARING)
+        connection.timeout = self._preparing
         self._progress(f"{connection.address} prepares the files of {database!r}")
         try:
-            if not apply_log(database, connection, releases):
+            if not apply_log(database, connection, releases, self._options.databases, self._options.listener):
                 raise no_database(connection, database)
             refusal = when_unlocked(connection, self._refusal_of_sql)
             leads = refusal is None
@@ -237,9 +262,7 @@ class _Copy:
                     self._check_follower()
                 elif sizes := self._copy_by_sql(rows_to):
                     return sizes
-            # These releases may answer with another database, whose name begins in the same way.
-            may_confuse = releases.may(COMPARES_BEGINNINGS) and not leads and not has_it
-            if may_confuse and found_by(database, connection.address, self._network) != database:
+            if not (leads or has_it) and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
                 raise no_database(connection, database)
             _log.debug("copying %s from %s with a DUMP request", database, connection.address)
             return self._copy_by_dump()
@@ -247,6 +270,11 @@ class _Copy:
             raise cannot("write", str(self._files[0].name), error) from None
         finally:
             connection.timeout = self._network.timeout
+
+    def _is_confused(self) -> bool:
+        """Whether the node would answer with another database, whose name begins in the same way."""
+        question = self._database, self._connection.address, self._network
+        return may_confuse(*question) and found_by(*question) != self._database
 
     def _refusal_of_sql(self) -> Failure | None:
         """Why the node runs no query; None if it does, and so leads. Raises Busy."""
@@ -305,7 +333,7 @@ class _Copy:
         self._refuse_if_unsafe(shape)
         if shape.was_never_vacuumed:
             return
-        if not self._followers.keeps_up(self._connection, self._database, shape):
+        if not self._options.followers.keeps_up(self._connection, self._database, shape):
             advice = f"Run it again when the node follows the leader. {_OTHER_WAYS}"
             raise self._refusal("this node has not caught up with the leader", advice, Lags)
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
@@ -314,31 +342,47 @@ class _Copy:
         """Copy the leader's database with queries. Returns None if DUMP is to be used instead."""
         leader = self._connection
         main = self._files[0]
-        frozen = partial(freeze, self._connect_again, self._database)
         with _reading(leader):
             shape = Shape.of(leader)
-            if shape.is_large and shape.was_never_vacuumed:
+            if shape.is_large and not shape.may_await_checkpoint:
                 return None
-            if sends_pages(leader):
-                _log.debug("copying the pages of %s with SQL instead of DUMP", self._database)
-                copy_pages(leader, frozen, main, self._pages_are_ready, self._tell)
-            elif shape.danger and rows_to:
-                _log.debug("copying the rows of %s with SQL, because DUMP may crash the node", self._database)
-                copy_rows(leader, frozen, rows_to, self._progress)
-            else:
+            has_pages = sends_pages(leader)
+            if has_pages and shape.pages >= CHECKPOINT:
+                if copy_pages_if_idle(leader, main, self._tell):
+                    return self._sizes_after_sql()
+                shape = Shape.of(leader)  # that commit may have been a VACUUM
+            if shape.is_large or not (has_pages or (shape.danger and rows_to)):
                 self._refuse_if_unsafe(shape)
                 return None
+            with_lock = shape.pages >= CHECKPOINT
+            if with_lock:
+                self._announce_lock(shape)
+                leader.timeout = self._preparing
+            _log.debug("copying the %s of %s with SQL", "pages" if has_pages else "rows", self._database)
+            if has_pages:
+                copy_pages(leader, main, self._tell, with_lock=with_lock)
+            else:
+                copy_rows(leader, rows_to, self._progress, with_lock=with_lock)
+        if with_lock:
+            leader.close()  # so that the node drops what it has stored
+        return self._sizes_after_sql()
+
+    def _announce_lock(self, shape: Shape) -> None:
+        """Raises NotSafe if it must not be taken."""
+        if not self._options.may_lock:
+            self._refuse_if_unsafe(shape)
+        why = f"{self._database!r} has auto_vacuum, so this server can copy it safely only under the write lock"
+        if self._options.readonly:
+            advice = "--no-readonly allows that. On a node's machine, backup --directory DIR needs no lock."
+            raise NotSafe(f"{why}, and this session is read-only", advice=advice)
+        size = readable_size(shape.pages * shape.page_size)
+        self._options.listener.warning(f"{why}; other writers wait or fail while it stores {size}")
+
+    def _sizes_after_sql(self) -> tuple[int, int]:
+        main = self._files[0]
         main.flush()
-        return os.fstat(main.fileno()).st_size, 0
-
-    def _connect_again(self) -> Connection:
-        connection = self._network.connect(self._connection.address)
-        connection.timeout = self._connection.timeout
-        return connection
-
-    def _pages_are_ready(self, source: Connection) -> None:
         self._begun()
-        source.timeout = self._silence
+        return os.fstat(main.fileno()).st_size, 0
 
     def _copy_by_dump(self) -> tuple[int, int]:
         """Ask for the files. The answer has the size of the main file, its bytes, and then the same for the WAL."""
@@ -347,6 +391,7 @@ class _Copy:
         sizes: list[int] = []
         done = 0
         file = files[0]
+        connection.timeout = self._preparing
         for event in connection.dump(self._database):
             connection.timeout = self._silence  # only the first byte may take as long as PREPARING
             if isinstance(event, bytes):
@@ -372,6 +417,7 @@ class _Copy:
 
     def _tell(self, done: int, size: int) -> None:
         """Report the progress, but not too often."""
+        self._connection.timeout = self._silence
         if monotonic() - self._told > _TELL:
             self._told = monotonic()
             self._progress(f"copying from {self._connection.address}: {readable_size(done)} of {readable_size(size)}")

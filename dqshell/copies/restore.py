@@ -16,7 +16,7 @@ from functools import partial
 
 from ..driver import Session
 from ..driver.quirks.releases import COMPARES_BEGINNINGS
-from ..driver.routing.databases import exists, find
+from ..driver.routing.databases import find, may_confuse
 from ..driver.routing.member_releases import risk_of_another_database
 from ..driver.sessions.exactly_once.token import TABLE
 from ..driver.sessions.schema_changes import change_schema
@@ -82,7 +82,10 @@ def plan(
 
 def _check_name(session: Session) -> None:
     """Refuse a name for which the server has opened another database."""
-    opened = find(session.database, session.node or session.addresses[0], session.members, session.network)
+    leader = session.node or session.addresses[0]
+    if not may_confuse(session.database, leader, session.network):
+        return
+    opened = find(session.database, leader, session.members, session.network)
     if opened not in ("", session.database):
         raise Refused(
             f"this server would confuse a database {session.database!r} with {opened!r}",
@@ -137,26 +140,27 @@ class Restore:
         """In what the database will differ from the file. Raises Error."""
         return differences(self.contents, self.database, self._encoding, self._auto_vacuum)
 
-    def try_out(self) -> bool:
+    def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
 
-        Any open database will do for that. Returns False if we know none, and opening a new one may harm the server.
+        Any open database will do for that. Returns what was not checked, and why; or "".
         """
         plain = self._plain
         database: str | None = self.database
-        if plain.is_missing() and risk_of_another_database(plain.kind, plain.members, plain.network):
-            known = (
-                name for name in plain.known_databases if exists(name, plain.node or "", plain.members, plain.network)
-            )
-            database = next(known, None)
+        if plain.is_missing() and (
+            plain.readonly or risk_of_another_database(plain.kind, plain.members, plain.network)
+        ):
+            known = plain.databases.surely_there(plain.members) if plain.databases else []
+            database = next(iter(known), None)
         if database is None:
-            return False
+            return "the tables, because that would create the database"
+        statements = self._definitions() + [sql for _, sql in self.source.indexes]
         with plain.network.connect(plain.node or plain.addresses[0]) as leader:
             leader.open(database)
-            try_schema(
-                leader, self._definitions() + [sql for _, sql in self.source.indexes], self.source.path, self.database
-            )
-        return True
+            leader.timeout = max(leader.timeout, plain.limits.busy)
+            if try_schema(leader, statements, self.source.path, self.database, plain.readonly):
+                return ""
+        return "the virtual tables and the indexes with expressions, because this session is read-only"
 
     def _definitions(self) -> list[str]:
         """The SQL of the tables and views. Virtual tables come last, because they may look at the others."""

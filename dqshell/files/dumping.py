@@ -6,20 +6,23 @@ later.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from ..driver import Session
 from ..driver.sessions.exactly_once.token import TABLE
-from ..driver.sessions.snapshot_reads import FrozenReader, SnapshotQuery
 from ..errors import InterfaceError, ProgrammingError
 from ..output.console import Console, safe
 from ..render.literals import Insert
+from ..render.renderer import Write
 from ..render.settings import Settings
-from ..sql.schema import closed, schema_of
+from ..sql.schema import closed
 from ..sqltext.definition import Definition
 from ..sqltext.quoting import quoted, text_literal
+from ..sqltext.schema import SchemaReader
+from ..sqltext.subquery import Subquery
 from ..sqltext.tokens import has_open_comment
+from .consistent_read import Reader, read_consistently
 from .nul_texts import WholeTexts
 
 
@@ -51,7 +54,8 @@ class SqlDump:
         self, session: Session, console: Console, patterns: Sequence[str], options: Collection[str] = ()
     ) -> None:
         self._session = session
-        self._schema = schema_of(session)
+        self._reader: Reader = session
+        self._schema = SchemaReader(lambda sql, params: self._reader.run(sql, params).fetchall())
         self._console = console
         self._patterns = patterns
         self._options = options
@@ -63,31 +67,25 @@ class SqlDump:
         """Write the dump. Raises Error."""
         self._session.connect()
         self._check()
-        if frozen := self._session.freeze(self._plan):
-            with frozen:
-                self._write_all(self._planned, frozen)
-        else:
-            with self._session.atomic(write=False):
-                self._write_all(self._parts(), None)
-
-    def _plan(self) -> list[SnapshotQuery]:
-        """Note the parts of the dump, and return the queries that must see the same moment."""
-        self._planned = list(self._parts())
-        return [SnapshotQuery(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
-
-    def _write_all(self, parts: Iterable[_Part], frozen: FrozenReader | None) -> None:
-        queries = iter(frozen.queries if frozen else ())
         try:
-            for part in parts:
-                if isinstance(part, str):
-                    self._write(part)
-                else:
-                    sql = next(queries) if frozen else part.sql
-                    self._write_rows(part, WholeTexts(frozen or self._session, sql, ["_"] * len(part.columns)))
+            read_consistently(self._session, self._console, self._plan, self._write_all, self._write)
         except BaseException:
             if not self._data_only:
                 self._write("ROLLBACK; -- the dump is incomplete\n")
             raise
+
+    def _plan(self, reader: Reader) -> list[Subquery]:
+        """Note the parts of the dump, and return the queries for its rows."""
+        self._reader = reader
+        self._planned = list(self._parts())
+        return [Subquery(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
+
+    def _write_all(self, reader: Reader, write: Write) -> None:
+        for part in self._planned:
+            if isinstance(part, str):
+                write(part)
+            else:
+                self._write_rows(part, WholeTexts(reader, part.sql, ["_"] * len(part.columns)), write)
 
     def _check(self) -> None:
         """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
@@ -163,13 +161,13 @@ class SqlDump:
             selected.insert(0, rowid)
         return _Rows(name, columns, bool(rowid), f"SELECT {','.join(selected)} FROM main.{quoted(name)}")
 
-    def _write_rows(self, rows: _Rows, whole: WholeTexts) -> None:
+    def _write_rows(self, rows: _Rows, whole: WholeTexts, write: Write) -> None:
         settings = Settings("insert")
         settings.table = rows.table
         settings.lossless = True
         if rows.has_rowid:
             settings.headers = True
-        renderer = Insert(settings, self._write)
+        renderer = Insert(settings, write)
         renderer.keeps_line_breaks = "newlines" in self._options
         result = whole.run()
         try:
@@ -196,7 +194,7 @@ class SqlDump:
         return table.hidden_rowid
 
     def _fetch(self, sql: str) -> list[tuple[str, ...]]:
-        return self._session.run(sql).fetchall()  # type: ignore[return-value]
+        return self._reader.run(sql).fetchall()  # type: ignore[return-value]
 
     def _write(self, text: str) -> None:
         if self._console.on_terminal:  # names may contain control characters, too

@@ -12,18 +12,19 @@ from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
 from ..driver import Session
-from ..driver.sessions.snapshot_reads import SnapshotQuery
 from ..errors import Cancelled, InterfaceError, Interrupted
+from ..output.console import Console
 from ..output.output_file import packer
 from ..render.renderer import Page, Write, open_renderer
 from ..render.settings import Settings
-from ..sql.schema import schema_of
 from ..sqltext.quoting import quoted
 from ..sqltext.statement import Statement
+from ..sqltext.subquery import Subquery
 from ..sqltext.tokens import tokens
 from ..system.atomic_file import AtomicFile, explained
 from ..system.environment import Writer
 from ..system.interrupts import look
+from .consistent_read import Reader, read_consistently
 from .importing.table import TargetTable
 from .nul_texts import WholeTexts
 
@@ -50,48 +51,41 @@ def format_of(path: str) -> str:
     return _BY_ENDING.get(path.rpartition(".")[2].lower(), "csv")
 
 
-def all_rows(session: Session, table: str) -> str:
-    """The query for a whole table. Raises InterfaceError if it does not exist."""
-    columns = TargetTable(session, table).ordinary_columns()
-    if columns is None:
-        advice = "A query needs --query before it." if next(tokens(table), "") in ("SELECT", "WITH") else None
-        raise InterfaceError(f"there is no table {table}", advice=advice)
-    return f"SELECT {', '.join(quoted(name) for name, _ in columns)} FROM {quoted(table)}"
-
-
-def export(
-    session: Session,
-    sql: str,
-    settings: Settings,
-    write: Write,
-    tell: Callable[[str], object] = str,
-    is_table: bool = False,
-    may_freeze: bool = False,
-) -> None:
-    """Write the result of a query. Raises Error.
-
-    tell        is called with a notice about each thing that the format cannot hold
-    is_table    first look for texts with a NUL, which servers cut off; this reads all rows once more
-    may_freeze  writers may be held up for the query; not for a view, which may take any time
-    """
+def export_query(session: Session, console: Console, sql: str, settings: Settings, write: Write) -> None:
+    """Write the result of a query. It may take long, so it is not run again to look for NULs. Raises Error."""
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
-    names: list[str] = []
-    if is_table:
-        names = session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []  # a comment may end it
-    frozen = None
-    if may_freeze:
-        frozen = session.freeze(lambda: [SnapshotQuery(statement.sql, len(names))])
-    if frozen:
-        with frozen:
-            _write_rows(WholeTexts(frozen, frozen.queries[0], names), settings, write, tell)
-    else:
-        _write_rows(WholeTexts(session, statement.sql, names), settings, write, tell)
+    _write_rows(WholeTexts(session, statement.sql, []), settings, write, console.notice)
 
 
-def is_view(session: Session, table: str) -> bool:
-    return schema_of(session).find(table, "view") is not None
+class TableExport:
+    """Writes all rows of a table or a view. Raises InterfaceError if it does not exist."""
+
+    def __init__(self, session: Session, console: Console, name: str, settings: Settings) -> None:
+        table = TargetTable(session, name)
+        columns = table.ordinary_columns()
+        if columns is None:
+            advice = "A query needs --query before it." if next(tokens(name), "") in ("SELECT", "WITH") else None
+            raise InterfaceError(f"there is no table {name}", advice=advice)
+        self._session = session
+        self._console = console
+        self._settings = settings
+        self._is_view = table.is_view
+        self._names = [column for column, _ in columns]
+        # With its table, a column that was dropped meanwhile is an error. Alone, SQLite would take its name for a text.
+        selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
+        self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
+
+    def run(self, write: Write) -> None:
+        """Raises Error."""
+        if self._is_view:  # its values are computed, and another version of SQLite may compute others
+            self._write(self._session, write)
+        else:
+            read_consistently(self._session, self._console, lambda _: [self._query], self._write, write)
+
+    def _write(self, reader: Reader, write: Write) -> None:
+        _write_rows(WholeTexts(reader, self._query.sql, self._names), self._settings, write, self._console.notice)
 
 
 def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ..driver import Result, Session, Value
+from ..driver import Result, Value
 from ..sqltext.quoting import quoted
-
-if TYPE_CHECKING:
-    from ..driver.sessions.snapshot_reads import FrozenReader
+from ..sqltext.subquery import Subquery
+from .consistent_read import Reader
 
 _HAS_NUL = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
 _AS_BLOB = f"CASE WHEN {_HAS_NUL} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
@@ -21,12 +20,11 @@ _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the b
 class WholeTexts:
     """Runs a query so that its texts arrive whole. If none has a NUL, the original query is run."""
 
-    def __init__(self, session: Session | FrozenReader, sql: str, names: Sequence[str]) -> None:
-        self._session = session
-        self._sql = sql
+    def __init__(self, reader: Reader, sql: str, names: Sequence[str]) -> None:
+        self._reader = reader
         self.names = names  # of the query's columns; without them, no NUL is looked for
-        self._places = [f"c{place}" for place in range(len(names))]  # their own names need not be unique
-        self._source = f"WITH q({','.join(self._places)}) AS ({sql}\n)"
+        self._query = Subquery(sql, len(names))
+        self._places = self._query.columns
         self._encoding = "utf-8"  # of the database, and so of a text that arrives as a blob
         self.cut = self._columns_with_nul()  # the positions of the columns in which servers would cut a text off
 
@@ -35,24 +33,24 @@ class WholeTexts:
             return []
         # Most tables have no NUL at all, so a quick test comes before the one for each column.
         any_nul = " OR ".join(map(_MAY_HAVE_NUL.format, self._places))
-        if not self._session.run(f"{self._source} SELECT 1 FROM q WHERE {any_nul} LIMIT 1").fetchall():
+        if not self._reader.run(f"{self._query.select('1')} WHERE {any_nul} LIMIT 1").fetchall():
             return []
         nul_by_column = ", ".join(f"max({_HAS_NUL.format(place)})" for place in self._places)
-        [(*flags, letter)] = self._session.run(f"{self._source} SELECT {nul_by_column}, hex('a') FROM q").fetchall()
+        [(*flags, letter)] = self._reader.run(self._query.select(f"{nul_by_column}, hex('a')")).fetchall()
         self._encoding = _ENCODINGS[str(letter)]
         return [place for place, is_cut in enumerate(flags) if is_cut]
 
     def run(self) -> Result:
         """Run the query, whose rows are for `pages`."""
         if not self.cut:
-            return self._session.run(self._sql)
+            return self._reader.run(self._query.sql)
         selected = []
         for place, (column, name) in enumerate(zip(self._places, self.names, strict=True)):
             value = _AS_BLOB.format(column) if place in self.cut else column
             selected.append(f"{value} AS {quoted(name)}")
         # Further columns tell these texts from real blobs.
         selected += [_HAS_NUL.format(self._places[place]) for place in self.cut]
-        return self._session.run(f"{self._source} SELECT {', '.join(selected)} FROM q")
+        return self._reader.run(self._query.select(", ".join(selected)))
 
     def pages(self, result: Result, form: Callable[[], Any]) -> Iterator[list[tuple[Value, ...]] | str]:
         """Return the pages of the result: lists of rows, or text as from `Result.pages_made_by`."""

@@ -14,7 +14,7 @@ from ..cluster.node import View
 from ..cluster.product_health import ProductFindings, judge
 from ..cluster.product_members import Membership
 from ..driver import Connection, Network
-from ..driver.routing.databases import exists
+from ..driver.routing.databases import look_up
 from ..driver.transport import certificate
 from ..errors import ConfigurationError, DatabaseError, Error, Interrupted
 from ..system.shell_command import exact_command
@@ -60,10 +60,11 @@ def _read_tables(
             return Membership(network.product), ProductFindings()  # it has no list that would go unchecked
         return Membership(network.product, unchecked="no leader answers"), ProductFindings()
     try:
-        if not context.known_databases().has(database, leader.members):  # opening it would create it
-            if not exists(database, leader.address, leader.members, context.target.network):
+        known, members = context.known_databases(), leader.members
+        if not known.has(database, members):  # opening it would create it
+            found = look_up(database, leader.address, members, context.target.network, known, context.console)
+            if found != database:
                 raise ConfigurationError(f"there is no database {database!r}")
-            context.known_databases().add(database, leader.members)
         with network.connect(leader.address, timeout) as connection:
             try:
                 membership = product_members.read(connection, database, network.product)

@@ -90,7 +90,8 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     write_time: float | None = None
     write_problem = ""
     if request.write_to:
-        write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly)
+        known = context.known_databases(is_asked_for=True)
+        write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly, known)
         if write_problem:
             write_time = None
 

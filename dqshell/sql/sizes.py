@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import chain
 from math import ceil
 from typing import Any
 
-from ..driver.sessions.snapshot_reads import SnapshotQuery
 from ..sqltext.quoting import text_literal
 
 Ask = Callable[[str], list[Any]]  # returns the rows of a query
@@ -55,26 +53,16 @@ def can_measure(ask: Ask) -> bool:
 
 
 def measure(ask: Ask) -> Sizes:
-    """Read all pages of the database."""
-    return sizes_from([ask(query.sql) for query in plan(ask)])
-
-
-def plan(ask: Ask) -> list[SnapshotQuery]:
-    """The queries that read all pages."""
-    names = [name for name, *_ in ask(_OBJECTS)]
-    queries = [SnapshotQuery(_FILE, 3), SnapshotQuery(_OBJECTS, 4)]
-    for begin in range(0, len(names), _AT_ONCE):
-        chunk = names[begin : begin + _AT_ONCE]
-        queries.append(SnapshotQuery(" UNION ALL ".join(_PAGES.format(_dbstat_names(name)) for name in chunk), 6))
-    return queries
-
-
-def sizes_from(results: Sequence[list[Any]]) -> Sizes:
-    """Read the results of these queries."""
-    [(pages, free, page_size)], objects, *measured = results
+    """Read all pages of the database. Each query is short, and needs no transaction; so others may write between."""
+    [(pages, free, page_size)] = ask(_FILE)
+    objects = ask(_OBJECTS)
+    queries = [_PAGES.format(_dbstat_names(name)) for name, *_ in objects]
+    measured = []
+    for begin in range(0, len(queries), _AT_ONCE):
+        measured += ask(" UNION ALL ".join(queries[begin : begin + _AT_ONCE]))
     parts = []
     gain = free
-    for (name, kind, table, is_index), figures in zip(objects, chain(*measured), strict=True):
+    for (name, kind, table, is_index), figures in zip(objects, measured, strict=True):
         used, leaves, inner, cells, in_leaves, unused = map(int, figures)
         room = page_size - _PAGE_HEADER
         needed = _leaves_needed(in_leaves, room * leaves - unused, room)

@@ -1,29 +1,35 @@
-"""Our own long reads hold no checkpoint up. From 1.18.2 on, a node aborts after 33 MB of writes beside a reader."""
+"""Our own long reads take no write lock, and hold no checkpoint up.
+
+From 1.18.2 on, a node aborts after 33 MB of writes beside a reader.
+"""
 
 from __future__ import annotations
 
 import sqlite3
-import time
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from pathlib import Path
-from threading import Event, Thread
 
 import pytest
 
-from dqshell.copies import dump
+from dqshell.copies import by_sql, dump, locked_copy
 from dqshell.driver import Connection, Session
-from dqshell.driver.sessions import snapshot_reads
+from dqshell.files import consistent_read
+from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, Running, within
+from tests.cli.test_newer_sqlite import NEWER, NEWER_TABLE
+from tests.cli.test_shrunk import ODD
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.driver.nodes import wait_until
+from tests.facts import Facts
 
 pytestmark = pytest.mark.servers(since="1.18.2")
 
 ROWS = 3000
-# With auto_vacuum, newer servers get no DUMP.
-FILL = f"""CREATE TABLE t (n, b); CREATE TABLE u (n); INSERT INTO u VALUES (0); PRAGMA auto_vacuum=FULL; VACUUM;
+# Each of these pasts leads to another way of copying (see copies/dump.py).
+PASTS = {"new": "", "migrated": "CREATE TABLE x (a); DROP TABLE x;", "auto_vacuum": "PRAGMA auto_vacuum=FULL; VACUUM;"}
+FILL = f"""CREATE TABLE t (n, b); CREATE TABLE u (n); INSERT INTO u VALUES (0); PAST
 WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {ROWS})
 INSERT INTO t SELECT 0, zeroblob(4000) FROM s"""
 
@@ -42,9 +48,13 @@ def node(launcher: list[str]) -> Iterator[Sandbox]:
         yield sandbox
 
 
-@pytest.fixture
-def filled(node: Sandbox, database: str) -> str:
-    assert run(node, "--yes", database, FILL).code == 0
+@pytest.fixture(params=PASTS)
+def filled(node: Sandbox, database: str, request: pytest.FixtureRequest) -> str:
+    return fill(node, database, request.param)
+
+
+def fill(node: Sandbox, database: str, past: str) -> str:
+    assert run(node, "--yes", database, FILL.replace("PAST", PASTS[past])).code == 0
     return database
 
 
@@ -53,7 +63,7 @@ def run(node: Sandbox, *words: str) -> Finished:
 
 
 def words_of(command: str, database: str, out: Path) -> list[str]:
-    return [word.replace("OUT", str(out)).replace("DB", database) for word in COMMANDS[command.split(maxsplit=1)[0]]]
+    return [word.replace("OUT", str(out)).replace("DB", database) for word in COMMANDS[command]]
 
 
 def write_and_connect(node: Sandbox, database: str) -> None:
@@ -80,36 +90,57 @@ def copied(command: str, out: Path) -> tuple[int, int]:
         return found
 
 
-@pytest.mark.parametrize(
-    "command",
-    [
-        pytest.param("backup", marks=pytest.mark.servers(since="1.18.3")),
-        pytest.param("backup by rows", marks=pytest.mark.servers(since="1.18.3")),
-        "export",
-        ".dump",
-    ],
-)
+@contextmanager
+def commit_during_the_copy(node: Sandbox, database: str) -> Iterator[None]:
+    """Somebody commits as soon as the first pages have arrived by SQL."""
+    write_pages = by_sql._write_pages
+
+    def commit(*arguments) -> None:
+        patch.undo()
+        with Connection.connect(node.addresses[0]) as writer:
+            writer.open(database)
+            writer.exec("PRAGMA user_version = 1")
+        write_pages(*arguments)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(by_sql, "_write_pages", commit)
+        yield
+
+
+@pytest.mark.parametrize("command", ["backup", "export", ".dump"])
 def test_a_copy_that_stalls_ends_no_node_and_shows_one_moment(command, node, filled, tmp_path, monkeypatch) -> None:
-    if command == "backup by rows":
-        monkeypatch.setattr(dump, "sends_pages", lambda _: False)
-    read_page = Connection._page
-    unfinished = []
+    stalls = []
 
-    def stall(self: Connection, *arguments):
-        page, is_last = read_page(self, *arguments)
-        if not is_last:
-            unfinished.append(page)
-            if len(unfinished) == 2:
-                write_and_connect(node, filled)
-        return page, is_last
+    def stall(_, done: int, size: int) -> None:
+        if not stalls and size / 8 < done < size:
+            stalls.append(done)
+            write_and_connect(node, filled)
 
-    monkeypatch.setattr(Connection, "_page", stall)
+    monkeypatch.setattr(dump._Copy, "_tell", stall)
     done = run(node, *words_of(command, filled, tmp_path / "out"))
-    assert (done.code, len(unfinished) > 2) == (0, True), done
-    assert copied(command, tmp_path / "out") == (ROWS, 0)
+    assert (done.code, len(stalls)) == (0, 1), done
+    all_changes = 9900 if command == "export" else 9901
+    assert copied(command, tmp_path / "out") in [(ROWS, 0), (ROWS, all_changes)]
 
 
-def test_size_keeps_no_transaction_open_between_its_requests(node, filled, monkeypatch) -> None:
+def test_a_slow_reader_of_a_small_dump_keeps_no_transaction_open(node, database, monkeypatch) -> None:
+    write = Console.write
+
+    def stall(self: Console, text: str) -> None:
+        monkeypatch.setattr(Console, "write", write)
+        write_and_connect(node, database)
+        write(self, text)
+
+    fill(node, database, "new")
+    monkeypatch.setattr(consistent_read, "_IN_MEMORY", 50)
+    monkeypatch.setattr(Console, "write", stall)
+    done = run(node, database, ".dump u")
+    assert (done.code, done.stdout.splitlines()[-2:]) == (0, ["INSERT INTO u VALUES(0);", "COMMIT;"]), done
+    assert run(node, database, "SELECT n FROM u").stdout == "1\n"
+
+
+def test_size_keeps_no_transaction_open_between_its_requests(node, database, monkeypatch) -> None:
+    filled = fill(node, database, "new")
     read_page = Connection._page
     stalls = []
 
@@ -139,46 +170,73 @@ def test_a_copy_that_is_killed_ends_no_node(command, node, filled, tmp_path) -> 
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_a_writer_that_keeps_the_lock_prevents_no_copy(command, node, filled, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(snapshot_reads, "_IDLE_WRITER", 0.05)
+def test_a_writer_that_keeps_the_lock_prevents_no_copy(command, node, filled, tmp_path) -> None:
     with Session(node.addresses, filled) as writer:
         writer.run("BEGIN IMMEDIATE")
         writer.run("UPDATE t SET n = 1 WHERE rowid = 1")
-        done = run(node, *words_of(command, filled, tmp_path / "out"))
+        done = run(node, "--readonly", *words_of(command, filled, tmp_path / "out"))
         writer.run("COMMIT")
     assert done.code == 0, done
     assert command == "size" or copied(command, tmp_path / "out") == (ROWS, 0)
 
 
-def test_writers_that_commit_are_waited_for(node, filled) -> None:
-    is_locked = Event()
-
-    def write() -> None:
-        with Connection.connect(node.addresses[0]) as writer:
-            writer.open(filled)
-            writer.exec("BEGIN IMMEDIATE; UPDATE u SET n = 7")
-            is_locked.set()
-            time.sleep(0.3)
-            writer.exec("COMMIT")
-
-    thread = Thread(target=write)
-    thread.start()
-    is_locked.wait()
-    done = run(node, "export", filled, "u")
-    thread.join()
-    assert (done.code, done.stdout) == (0, "7\n"), done
+def test_a_small_table_is_exported_beside_a_writer_without_a_copy(node, database, monkeypatch) -> None:
+    monkeypatch.delattr(dump._Copy, "run")
+    with Session(node.addresses, fill(node, database, "migrated")) as writer:
+        writer.run("BEGIN IMMEDIATE")
+        writer.run("UPDATE u SET n = 7")
+        done = run(node, "--statement-timeout", "2", "export", database, "u")
+    assert (done.code, done.stdout) == (0, "0\n"), done
 
 
-def test_a_table_that_is_created_meanwhile_is_not_left_out(node, filled, monkeypatch) -> None:
-    freeze = snapshot_reads.freeze
+def test_a_table_that_is_created_meanwhile_is_not_left_out(node, database, monkeypatch) -> None:
+    copy = dump._Copy.run
 
     def late(*arguments):
-        assert run(node, filled, "BEGIN; CREATE TABLE v AS SELECT 5; DELETE FROM t; COMMIT").code == 0
-        return freeze(*arguments)
+        assert run(node, database, "BEGIN; CREATE TABLE v AS SELECT 5; DELETE FROM t; COMMIT").code == 0
+        return copy(*arguments)
 
-    monkeypatch.setattr(snapshot_reads, "freeze", late)
-    done = run(node, filled, ".dump")
+    monkeypatch.setattr(dump._Copy, "run", late)
+    done = run(node, fill(node, database, "new"), ".dump")
     assert ("INSERT INTO v VALUES(5)" in done.stdout, "INSERT INTO t" in done.stdout) == (True, False), done
+
+
+@pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le"])
+def test_a_copy_gives_the_same_output_as_the_server(encoding, node, database, monkeypatch) -> None:
+    many = """CREATE TABLE q AS WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2001)
+        SELECT i, i / 7.0, 'ż"' || char(10) || i, randomblob(i), nullif(i % 2, 0) * 9e999 FROM s;
+        ALTER TABLE q ADD late DEFAULT 0.1"""
+    assert run(node, database, f"PRAGMA encoding='{encoding}'; {ODD} {many}").code == 0
+    lines = [[database, f".dump {option}"] for option in ("", "--preserve-rowids", "--data-only", "--newlines k%")]
+    for table in "a b", "q", "words":
+        lines += [["export", database, table, "-H", "-f", mode] for mode in ("csv", "json", "insert", "list", "tsv")]
+    from_server = [run(node, *words) for words in lines]
+    monkeypatch.setattr(consistent_read, "_is_small", lambda *_: False)
+    for words, expected in zip(lines, from_server, strict=True):
+        done = run(node, *words)
+        assert (done.code, done.stderr, done.bytes == expected.bytes) == (0, expected.stderr, True), words
+
+
+def test_a_table_that_our_sqlite_cannot_read_comes_from_the_server(node, database, monkeypatch) -> None:
+    if sqlite3.sqlite_version_info >= (3, 46) or run(node, database, *NEWER, *NEWER_TABLE).code:
+        pytest.skip("the server's SQLite is not much newer than Python's")
+    whole = run(node, database, ".dump").stdout
+    monkeypatch.setattr(consistent_read, "_is_small", lambda *_: False)
+    done = run(node, "export", database, "item")
+    assert (done.code, done.stdout, done.stderr) == (0, "2.675|one\n1.005|two\n", "")
+    done = run(node, database, ".dump")
+    assert (done.code, done.stdout, done.stderr) == (0, whole, Facts("warning", "cannot read", "33 MB")), done
+
+
+def test_the_time_limit_holds_for_the_copy(node, database, monkeypatch) -> None:
+    ask = Connection.dump
+    fill(node, database, "new")
+    monkeypatch.setattr(Connection, "dump", lambda *given: node.pause(1) or ask(*given))
+    try:
+        done = run(node, "--statement-timeout", "1", "export", database, "t")
+    finally:
+        node.resume(1)
+    assert (done.code, done.stdout) == (124, ""), done
 
 
 def test_a_dump_leaves_the_session_as_it_was(node, database) -> None:
@@ -187,14 +245,41 @@ def test_a_dump_leaves_the_session_as_it_was(node, database) -> None:
     assert (done.code, done.stdout.splitlines()[-2:]) == (0, ["COMMIT;", "4|2"]), done
 
 
-def test_a_node_that_cannot_write_a_file_freezes_in_memory(launcher, database) -> None:
+@pytest.mark.servers(since="1.18.3")
+@pytest.mark.parametrize("by_pages", [True, False])
+def test_the_lock_is_announced_and_never_taken_if_read_only(by_pages, node, database, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(dump, "sends_pages", lambda _: by_pages)
+    words = words_of("backup", fill(node, database, "auto_vacuum"), tmp_path / "out")
+    with commit_during_the_copy(node, database):
+        done = run(node, "--readonly", *words)
+    assert (done.code, done.stderr, list(tmp_path.iterdir())) == (7, Facts("write lock", "--no-readonly"), []), done
+
+    store = by_sql.store
+    monkeypatch.setattr(by_sql, "store", lambda *given: (store(*given), write_and_connect(node, database))[0])
+    with commit_during_the_copy(node, database):
+        done = run(node, *words)
+    assert (done.code, done.stderr) == (0, Facts("warning", "auto_vacuum", "write lock")), done
+    assert copied("backup", tmp_path / "out") == (ROWS, 0)
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_copy_that_cannot_get_the_lock_becomes_no_long_reader(node, database, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(dump, "sends_pages", lambda _: False)
+    monkeypatch.setattr(locked_copy, "_LOCK_WAIT", 0.1)
+    with Session(node.addresses, fill(node, database, "auto_vacuum")) as writer:
+        writer.run("BEGIN IMMEDIATE")
+        done = run(node, *words_of("backup", database, tmp_path / "out"))
+    assert (done.code, done.stderr, list(tmp_path.iterdir())) == (1, Facts("kept the write lock"), []), done
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_node_that_cannot_write_a_file_stores_nothing_in_memory(launcher, database, tmp_path) -> None:
     """It may use no file above 8 MiB, which is enough for the segments of its log."""
     limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 16384; exec "$@"', "sh", *launcher]
     with running_sandbox(1, STEADY_LATENCY_MS, limited) as node:
-        assert run(node, database, "CREATE TABLE t (a)").code == 0
-        large = snapshot_reads.SnapshotQuery("SELECT zeroblob(12000000)", 1)
-        made = snapshot_reads.freeze(lambda: Connection.connect(node.addresses[0]), database, [large])
-        assert made is not None
-        with made.connection as connection:
-            assert connection.query(f"SELECT length(c0) FROM {made.tables[0]}").fetchall() == [(12_000_000,)]
-            assert connection.query("PRAGMA temp_store").fetchall() == [(2,)]
+        rows = ["INSERT INTO t VALUES (zeroblob(3000000))"] * 5
+        assert run(node, "--yes", database, "CREATE TABLE t (a)", PASTS["auto_vacuum"], *rows).code == 0
+        with commit_during_the_copy(node, database):
+            done = run(node, *words_of("backup", database, tmp_path / "out"))
+        assert (done.code, done.stderr) == (1, Facts("temporary directory", "--directory")), done
+        assert run(node, database, "INSERT INTO t VALUES (1)").code == 0

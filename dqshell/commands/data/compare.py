@@ -12,6 +12,7 @@ from ...cluster.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
+from ...copies.dump import CopyOptions
 from ...datadir.data_places import find_data
 from ...errors import ExitCode, InterfaceError
 from ...past.lines import lines_of
@@ -43,9 +44,7 @@ def compare(
     it does not catch up, or does not answer, the exit code is 1.
 
     Before it reports a difference, it makes a test write that changes no row and no table, and checks that the node
-    applies it. --readonly forbids the test write, so a difference then counts only while others write. From dqlite
-    1.18.3 on, a large database that may have been vacuumed needs a test write before it can be copied at all. With
-    --readonly, that gives exit code 7.
+    applies it. --readonly forbids the test write, so a difference then counts only while others write.
 
     Run it when the cluster is quiet: each node copies the whole database in its memory, and serves no other client
     meanwhile. The nodes are asked one after another. The leader is asked once for each of them, and more often if
@@ -98,8 +97,9 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
             databases = call.known_databases().names(connection.cluster())
     if not databases:
         raise InterfaceError("name the database", advice=shell_command("dqshell", "compare", "DATABASE"))
+    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=bool(database)), may_lock=False)
     for name in databases:
-        with closing(Comparison(target, name, leader, console.progress, console, call.readonly)) as comparison:
+        with closing(Comparison(target, name, leader, console.progress, options)) as comparison:
             others = comparison.others()
             if not others:
                 console.notice("no other node has data")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ...cluster.lookup import find_node
-from ...copies.followers import Followers
+from ...copies.dump import CopyOptions
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import ExitCode, InterfaceError
 from ...files.importing.tokens import Tokens
@@ -56,8 +56,12 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
         node, database = None, call.database_named(words[0])
     else:
         node, database = words
-    for line in dump_files(call.console, call.target, database, node, output, unsafe=unsafe):
+    for line in dump_files(call.console, call.target, database, node, _options(call), output, unsafe=unsafe):
         call.console.line(line)
+
+
+def _options(call: Call) -> CopyOptions:
+    return CopyOptions(call.console, call.readonly, call.known_databases(is_asked_for=True))
 
 
 @click.command(cls=Command)
@@ -140,12 +144,14 @@ def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest
     from ...copies.backup import back_up
 
     console, target = call.console, call.target
-    copy = partial(back_up, database=database, path=path, progress=console.progress, notice=console.notice)
+    copy = partial(
+        back_up, database=database, path=path, progress=console.progress, notice=console.notice, options=_options(call)
+    )
     if node is not None:
         member = find_node(console, target, node, lenient=True)
         role = "leader" if member.is_leader else member.role_name
         with target.network.connect(member.address) as connection:
-            return copy(connection, role=role or "unknown", followers=Followers(console))
+            return copy(connection, role=role or "unknown")
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
@@ -262,10 +268,8 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
         plan = restore.plan(session, source, force, is_backup, console.progress)
         _announce(console, plan)
         if dry_run:
-            if not plan.try_out():
-                console.notice(
-                    "did not check that the server accepts the tables, because that would create the database"
-                )
+            if unchecked := plan.try_out():
+                console.notice(f"did not check that the server accepts {unchecked}")
             if session.is_missing() and (
                 risk := risk_of_another_database(session.kind, session.members, session.network)
             ):

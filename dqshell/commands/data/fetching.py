@@ -8,8 +8,7 @@ from typing import TypeVar
 
 from ...cluster.lookup import connect_to_leader, find_node
 from ...cluster.target import Target
-from ...copies.dump import dump
-from ...copies.followers import Followers
+from ...copies.dump import CopyOptions, dump
 from ...driver import Connection
 from ...errors import ConnectionDropped, NotLeader, ReadCutOff
 from ...output.console import Console
@@ -25,6 +24,7 @@ def dump_files(
     target: Target,
     database: str,
     node: str | None,
+    options: CopyOptions,
     directory: str = "",
     replace: bool = False,
     unsafe: bool = False,
@@ -35,7 +35,13 @@ def dump_files(
     `copies.dump.dump` does.
     """
     copy = partial(
-        dump, database=database, directory=directory, progress=console.progress, replace=replace, unsafe=unsafe
+        dump,
+        database=database,
+        directory=directory,
+        progress=console.progress,
+        replace=replace,
+        unsafe=unsafe,
+        options=options,
     )
     if node is None:
         files = from_leader(console, target, partial(copy, leader_of=target))
@@ -44,7 +50,7 @@ def dump_files(
         if not is_node_address(node):
             address = find_node(console, target, node, lenient=True).address
         with target.network.connect(address) as connection:
-            files = copy(connection, followers=Followers(console))
+            files = copy(connection)
     return [f"{path} {size}" for path, size in files]
 
 

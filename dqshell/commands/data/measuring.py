@@ -11,13 +11,13 @@ from typing import Any
 
 from ...cluster.target import Target
 from ...copies.backup import back_up
-from ...copies.dump import NotSafe, dump
+from ...copies.dump import CopyOptions, NotSafe, dump
 from ...datadir.page_file import open_database
 from ...datadir.unknown_schema import skip_unknown
 from ...driver import Session
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
-from ...sql.sizes import Sizes, can_measure, measure, plan, sizes_from
+from ...sql.sizes import Sizes, can_measure, measure
 from ...system.atomic_file import scratch_directory
 from ...wording import readable_size
 
@@ -33,14 +33,7 @@ def show_size(session: Session, console: Console) -> None:
     if not version:  # the schema's version is 0 until something is created
         name = session.database
         raise ProgrammingError(f"there is no database {name!r}", advice=console.no_such_database(name))
-    if not can_measure(ask):
-        sizes = _measure_copy(session, console, pages, free)
-    elif frozen := session.freeze(lambda: plan(ask)):
-        with frozen:
-            sizes = sizes_from([frozen.run(sql).fetchall() for sql in frozen.queries])
-    else:
-        with session.atomic(write=False):
-            sizes = measure(ask)
+    sizes = measure(ask) if can_measure(ask) else _measure_copy(session, console, pages, free)
     console.progress("")
     _show_sizes(console, sizes)
 
@@ -69,13 +62,15 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
         TemporaryDirectory(prefix="dqshell-", dir=scratch_directory()) as directory,
         target.network.connect(session.node or session.addresses[0]) as leader,
     ):
+        options = CopyOptions(console, session.readonly)
+        leader.open(database)  # it exists, so the copy need not look for it
         try:
-            [(path, _), _] = dump(leader, database, directory, console.progress)
+            [(path, _), _] = dump(leader, database, directory, console.progress, options=options)
         except NotSafe:
             console.notice("this server can only send rows, so the sizes are those that a VACUUM would leave")
             path = os.path.join(directory, "rows")
             with target.network.connect(leader.address) as again:
-                back_up(again, database, path, role="leader", progress=console.progress)
+                back_up(again, database, path, role="leader", progress=console.progress, options=options)
             sizes = _measure_file(path)
             # A copy of the rows is packed tightly. So what the server has beyond it is what VACUUM would free.
             return replace(sizes, pages=pages, free=free, gain=max(pages - sizes.pages + sizes.gain, free))

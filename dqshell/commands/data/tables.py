@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from functools import partial
 
 import click
@@ -18,6 +19,7 @@ from ...files.importing.tokens import Tokens
 from ...files.marks import EXACT, HEADERLESS, set_mark
 from ...output.console import Console
 from ...output.output_file import kind_of
+from ...render.renderer import Write
 from ...render.settings import Settings
 from ...sql.executor import check_reads
 from ...system.shell_command import shell_command
@@ -242,15 +244,11 @@ def export(
     if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
         settings.table = table
     with call.session(database) as session:
+        export: Callable[[Write], None]
         if table is None:
-            sql = str(query)
+            export = partial(exporting.export_query, session, console, str(query), settings)
         else:
-            sql = exporting.all_rows(session, table)
-        is_table = table is not None  # do not run a query twice, because it may take long
-        may_freeze = table is not None and not exporting.is_view(session, table)
-        export = partial(
-            exporting.export, session, sql, settings, tell=console.notice, is_table=is_table, may_freeze=may_freeze
-        )
+            export = exporting.TableExport(session, console, table, settings).run
         check = partial(check_reads, session, console)
         if path is None:
             export(console.write)

@@ -274,9 +274,16 @@ class Call:
 
         return journal(way(self.chosen))
 
-    def known_databases(self) -> Databases:
-        """The names of known databases: those found earlier, and the configured one."""
-        return Databases(settings.databases(), [self.database] if self.database else [])
+    def known_databases(self, is_asked_for: bool = False) -> Databases:
+        """The names of known databases: those found earlier, and the configured one.
+
+        That one is opened without a check, unless nothing may be created. But -s may name another cluster than the
+        one for which it was configured, so work in it must then be `is_asked_for`.
+        """
+        usual = [self.database] if self.database else []
+        is_meant = is_asked_for or self.values.get("servers") is None
+        must_not_create = self.chosen["create"] is False or self.values.get("dry_run")
+        return Databases(settings.databases(), usual, vouched=usual if is_meant and not must_not_create else [])
 
     def session(self, database: str | None, asks: bool = True) -> Session:
         """A session for these options. `asks`: ask before creating a table for commit tokens."""
@@ -306,7 +313,7 @@ class Call:
             journal=self.journal,
             consent=console.confirm if asks else None,
             create=self._may_create(database),
-            databases=self.known_databases(),
+            databases=self.known_databases(is_asked_for=True),
         )
         self.console.attend(session)
         return session
@@ -344,6 +351,10 @@ class AtPrompt(Call):
 
     def has_database(self) -> bool:
         return self.database is not None and not self._session.is_new()
+
+    def known_databases(self, is_asked_for: bool = False) -> Databases:
+        """The name of the session's database may be mistyped, so it is not vouched for."""
+        return Databases(settings.databases(), [self.database] if self.database else [])
 
     def policy(self) -> Policy:
         policy = super().policy()

@@ -90,8 +90,8 @@ def _import_detected(
 def _dump(shell: Shell, *words: str, **options: object) -> None:
     """Write the database as SQL.
 
-    Everything is read in one transaction. The options --data-only, --newlines, --nosys and --preserve-rowids work as in
-    sqlite3.
+    It shows the data at one point in time. The options --data-only, --newlines, --nosys and --preserve-rowids work as
+    in sqlite3.
 
     `.dump ADDRESS [DATABASE]` works as in go-dqlite's shell instead. It copies the database's files from that node into
     the current directory. --force replaces the files of an earlier copy.
@@ -113,11 +113,13 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
     """Copy the files of a database from one node, as go-dqlite's shell does."""
+    from ...copies.dump import CopyOptions
     from ..data.fetching import dump_files
 
     session, console = shell.session, shell.console
     database = _chosen_database(shell, name)
-    files = dump_files(console, Target.of(session), database, address, replace=replace)
+    options = CopyOptions(console, session.readonly, session.databases)
+    files = dump_files(console, Target.of(session), database, address, options, replace=replace)
     if console.is_for_a_person:
         for file in files:
             console.line(file)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ...driver import Search, Session
-from ...driver.routing.databases import exists
+from ...driver.routing.databases import look_up
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode
 from ...output.console import Console
 from ...output.report import shortened
@@ -245,7 +245,7 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     SQL came. Raises Error if such a run cannot find out.
     """
     name = session.database
-    databases = call.known_databases()
+    databases = session.databases or call.known_databases()
     error = mistaken_database(name)
     if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
@@ -254,7 +254,9 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     try:
         with Search(session.addresses, session.network).run(wait) as leader:
             members = leader.cluster()
-            if databases.has(name, members) or exists(name, leader.address, members, session.network):
+            if databases.has(name, members):
+                return
+            if look_up(name, leader.address, members, session.network, databases, call.console) == name:
                 return
     except Error:
         if error is not None:

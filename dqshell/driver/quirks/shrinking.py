@@ -9,6 +9,9 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
                     checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
                     come that far yet (see copies/followers.py).
+
+From 8,200 pages on, no reader can have held it up: with such a WAL, the node would not have survived our question
+(releases.DIES_OF_READERS).
 """
 
 from __future__ import annotations
@@ -28,6 +31,7 @@ _log = Logger(__name__)
 _T = TypeVar("_T")
 
 CHECKPOINT = 1000  # pages
+_LARGEST_WAL = 8200  # pages
 _PAUSE = 0.02  # seconds
 _LEAP = 1 << 20  # versions of the schema; far more than statements bring about
 _MOST_LEAPS = 2047  # the version has 31 bits
@@ -104,6 +108,11 @@ class Shape(NamedTuple):
     def is_large(self) -> bool:
         """Whether it cannot have shrunk to this size without a checkpoint becoming due."""
         return self.pages >= CHECKPOINT and not self.auto_vacuum
+
+    @property
+    def may_await_checkpoint(self) -> bool:
+        """Whether a reader may have kept a VACUUM of this large database in the leader's WAL."""
+        return not self.was_never_vacuumed and self.pages < _LARGEST_WAL
 
     @property
     def danger(self) -> str:

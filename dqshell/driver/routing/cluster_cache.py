@@ -83,11 +83,17 @@ class Databases:
     """The names of the databases that were found so far, in the file `path`.
 
     Each line has the members of a cluster, and a name in hexadecimal, because it may contain any character.
+
+    usual    names from the user's configuration
+    vouched  those of them that may be opened without a check (see databases.look_up)
+    empty    those that were opened, and had nothing in them
     """
 
-    def __init__(self, path: str, usual: Iterable[str] = ()) -> None:
+    def __init__(self, path: str, usual: Iterable[str] = (), vouched: Iterable[str] = ()) -> None:
         self._file = _LineFile(path, 1 << 18)
-        self._usual = list(usual)  # names from the user's configuration
+        self._usual = list(usual)
+        self.vouched = list(vouched)
+        self.empty: set[str] = set()
 
     def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
         """Whether the cluster with these members is known to have the database.

@@ -5,7 +5,8 @@ Servers have no list of databases, and OPEN creates the name that it is given: a
 whole database into the server's memory if it does. So we ask a follower, and remember the names that were found.
 
 Servers on which DUMP may crash get none. There, we open the name on the leader, and a database to which nothing was
-ever written counts as missing. It costs that node one page.
+ever written counts as missing. It costs that node one page. The same is done on all servers with a name for which the
+configuration or an earlier run vouches.
 """
 
 from __future__ import annotations
@@ -15,13 +16,15 @@ from collections.abc import Sequence
 from contextlib import closing
 from time import monotonic
 
-from ...errors import ConnectionLost, DatabaseError, NotSent, ProgrammingError
+from ...errors import Abandoned, ConnectionLost, DatabaseError, Interrupted, NotSent, ProgrammingError
 from ...wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from ..node.connection import Connection
 from ..node.crashes import may_ask_another, suspected
-from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, Releases, identify
+from ..quirks.refusals import SEVERAL_DATABASES
+from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, MIXES_DATABASES, Releases, identify
 from ..quirks.shrinking import Shape
-from .network import Network
+from .cluster_cache import Databases
+from .network import Listener, Network
 
 _LARGE = 1 << 24  # bytes; larger databases are compared only by their size
 _SLOW = 3.0  # seconds; a copy that takes longer to arrive counts as large
@@ -35,6 +38,57 @@ _NOT_OPEN = 12  # the leader's error code for a query before any database is ope
 def exists(database: str, leader: str, members: Sequence[ServerInfo], network: Network) -> bool:
     """Whether the cluster has a database with this name. Raises as `find` does."""
     return find(database, leader, members, network) == database
+
+
+def look_up(
+    database: str,
+    leader: str,
+    members: Sequence[ServerInfo],
+    network: Network,
+    known: Databases,
+    listener: Listener,
+    kind: Releases | None = None,
+) -> str:
+    """As `find`, but no node makes a copy if `known` vouches for the name. Adds what it has found to `known`."""
+    was_seen = database in known.surely_there(members)
+    if was_seen or (database in known.vouched and not may_confuse(database, leader, network)):
+        name = database if _has_content(database, leader, network, known, listener) else ""
+    else:
+        name = find(database, leader, members, network, kind)
+    if name and not was_seen:
+        known.add(name, members)
+    return name
+
+
+def _has_content(database: str, leader: str, network: Network, known: Databases, listener: Listener) -> bool:
+    """Open the database, and warn once if that may have harmed the leader."""
+    with closing(network.connect(leader)) as connection:
+        connection.open(database)
+        if not Shape.of(connection).is_blank:
+            return True
+        if database not in known.empty and identify(connection).may(MIXES_DATABASES):
+            listener.warning(
+                f"{database!r} was expected to exist, so it was opened on {leader}, but it is empty. "
+                f"{SEVERAL_DATABASES}. If the name is wrong, restart that node soon"
+            )
+    known.empty.add(database)
+    return False
+
+
+def may_confuse(database: str, address: str, network: Network) -> bool:
+    """Whether a node may take the name for that of another database. Raises DatabaseError.
+
+    It is asked for a shorter name. So only a server that compares the beginnings of names makes a copy for this.
+    """
+    with closing(_Copies(address, network)) as copies:
+        if not identify(copies.connect()).may(COMPARES_BEGINNINGS):
+            return False
+        try:
+            return bool(copies.content(database[:-1]))
+        except (ConnectionLost, NotSent, Interrupted, Abandoned):
+            raise
+        except DatabaseError:  # it is busy with a copy, or has failed to make one
+            return True
 
 
 def find(
@@ -166,7 +220,9 @@ class _Copies:
         return next((name for name in names if self.content(name) == content), "")
 
 
-def apply_log(database: str, connection: Connection, kind: Releases | None = None) -> bool:
+def apply_log(
+    database: str, connection: Connection, kind: Releases, known: Databases | None, listener: Listener
+) -> bool:
     """Make the leader apply everything that was committed. Returns False if the database does not exist.
 
     A leader answers DUMP before it has applied its log, but runs a query only afterwards. Followers cannot do this, so
@@ -177,7 +233,12 @@ def apply_log(database: str, connection: Connection, kind: Releases | None = Non
     if not (isinstance(answer, Failure) and answer.code == _NOT_OPEN):
         return True
     network = Network(connection.timeout, connection.dial)
-    if find(database, connection.address, connection.cluster(), network, kind) != database:
+    leader, members = connection.address, connection.cluster()
+    if known is None:
+        name = find(database, leader, members, network, kind)
+    else:
+        name = look_up(database, leader, members, network, known, listener, kind)
+    if name != database:
         return False
     connection.ask(Open(database))
     connection.ask(query)

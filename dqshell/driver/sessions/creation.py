@@ -26,7 +26,7 @@ from ...wire.messages import ServerInfo
 from ...wording import listed
 from ..node.connection import Connection, Unsent
 from ..routing.cluster_cache import Databases
-from ..routing.databases import find
+from ..routing.databases import look_up
 from ..routing.member_releases import risk_of_another_database
 from ..routing.reply import Result
 from .state import State
@@ -80,9 +80,8 @@ class Creation:
             return True
         self._other = ""
         if not self._known.has(self._database, members):
-            opened = find(self._database, leader, members, self._link.network, self._link.kind)
-            if opened:
-                self._known.add(opened, members)
+            link = self._link
+            opened = look_up(self._database, leader, members, link.network, self._known, link.listener, link.kind)
             if opened != self._database:
                 self._other = opened
                 return False

@@ -36,7 +36,6 @@ from .temporary import TemporaryObjects
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
-    from .snapshot_reads import FrozenReader, SnapshotQuery
 
 _log = Logger(__name__)
 
@@ -376,22 +375,8 @@ class Session:
         """Whether an open transaction endangers the node for as long as it lasts."""
         return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
 
-    def freeze(self, plan: Callable[[], Sequence[SnapshotQuery]]) -> FrozenReader | None:
-        """Freeze the results of long queries, if this server needs that (see snapshot_reads.py). Raises as `run` does.
-
-        `plan` returns the queries, and may read the schema for that. None means that the caller must run them itself.
-        """
-        if self.transaction.in_progress or self.is_missing():
-            return None
-        if not self.kind.may(DIES_OF_READERS):
-            return None
-        from .snapshot_reads import FrozenReader
-
-        [(version,)] = self.run("PRAGMA schema_version").fetchall()
-        queries = plan()
-        if not queries:
-            return None
-        return FrozenReader.make(self._state.link, queries, version)
+    def freeze(self, plan: object) -> None:
+        """Kept for earlier programs, to which None means that they must run their queries themselves."""
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""

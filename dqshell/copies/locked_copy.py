@@ -1,0 +1,58 @@
+"""Store the results of queries on the leader, under the write lock. This is the last resort of a copy (see dump.py).
+
+One request stores them in temporary tables. Nobody can write meanwhile, so the WAL cannot grow, and the node finishes
+the request without waiting for us. Reading those tables then locks nothing. They end with the connection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from time import monotonic
+
+from ..driver import Connection
+from ..driver.quirks.shrinking import when_unlocked
+from ..errors import Busy, DatabaseError, Error
+from ..sqltext.subquery import Subquery
+from ..system.interrupts import sleep
+
+_LOCK_WAIT = 30.0  # seconds
+_PAUSE = 0.002  # seconds; busy writers release the lock only for moments
+_NO_FILE = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
+
+
+def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
+    """Returns a table for each result, with the columns c0, c1, ..., and rowids from 1 on. Raises Error."""
+    tables = [f"temp.dqshell_stored_{number}" for number in range(len(queries))]
+    # Never in memory, because a node's allocator keeps what is freed.
+    when_unlocked(leader, partial(leader.exec, "PRAGMA temp_store=FILE"))
+    try:
+        # Only the first statement of a request gets Busy. A later one would wait for another writer forever.
+        _run_in_turn(leader, ";\n".join(["BEGIN IMMEDIATE", *map(_statement_to_store, tables, queries), "COMMIT"]))
+    except DatabaseError as error:
+        if (error.code or 0) & 0xFF not in _NO_FILE:
+            raise
+        raise Error(
+            f"{leader.address} cannot store a copy of the database in its temporary directory: {error.reason}",
+            advice="Make room there. On a node's machine, backup --directory DIR needs none.",
+        ) from None
+    return tables
+
+
+def _statement_to_store(table: str, query: Subquery) -> str:
+    """Columns of expressions have no type, so all values stay as they are."""
+    selected = ", ".join(f"+{name} AS {name}" for name in query.columns)
+    return f"CREATE TABLE {table} AS {query.select(selected)}"
+
+
+def _run_in_turn(leader: Connection, script: str) -> None:
+    end = monotonic() + _LOCK_WAIT
+    while True:
+        try:
+            leader.exec(script)
+            return
+        except Busy as error:
+            if monotonic() > end:
+                advice = f"Others have kept the write lock for {_LOCK_WAIT:g} s, and nothing was read. Run it again."
+                raise error.amended(advice=advice, statement=None) from None
+        sleep(_PAUSE)

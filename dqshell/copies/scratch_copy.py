@@ -1,0 +1,115 @@
+"""Copy a node's database into a temporary file without a name, and query it with SQLite on this machine."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from io import FileIO
+from operator import length_hint
+from typing import Any
+
+from ..datadir.page_file import PageFile, scratch_database
+from ..datadir.unknown_schema import THIS_SQLITE, skip_unknown
+from ..driver import Connection, Result
+from ..errors import Error
+from ..storage.damage import Damaged
+from ..storage.header import JOURNAL_MODE
+from ..storage.pages import read_wal
+from ..storage.source import ByteSource
+from ..system.atomic_file import scratch_file, scratch_space
+from ..system.interrupts import look
+from ..system.progress import ReportProgress
+from ..wire.rows import Page
+from .dump import CopyOptions, fetch
+
+_PAGE_BYTES = 1 << 18  # of texts and blobs in one page of rows
+_PAGE_ROWS = 1000
+
+
+class Unreadable(Error):
+    """SQLite on this machine cannot read the copy. It may be older than the server's, or lack a module."""
+
+
+class ScratchWriter(FileIO):
+    """An open temporary file that writes all bytes, or raises MachineError. A disk that fills up takes only a part."""
+
+    def __init__(self, descriptor: int) -> None:
+        super().__init__(descriptor, "r+", closefd=False)
+
+    def write(self, data: Any) -> int:
+        rest = memoryview(data)
+        with scratch_space():
+            while rest:
+                rest = rest[super().write(rest) :]
+        return len(data)
+
+
+@contextmanager
+def scratch_copy(
+    node: Connection, database: str, progress: ReportProgress, options: CopyOptions
+) -> Iterator[CopyReader]:
+    """Closes `node`, which makes it free its own copy. Raises Unreadable, MachineError, and as `fetch` does."""
+    file, connection = scratch_database()
+    with file, closing(connection):
+        with scratch_space():
+            wal = scratch_file()
+        with node, wal, ScratchWriter(file.fileno()) as to_main, ScratchWriter(wal.fileno()) as to_wal:
+            fetch(node, database, to_main, to_wal, progress, options=options)
+            _merge(ByteSource(wal), PageFile(file))
+        with _reading():
+            skip_unknown(connection)
+        connection.text_factory = _as_a_server_sends_it
+        yield CopyReader(connection)
+
+
+def _merge(wal: ByteSource, main: PageFile) -> None:
+    try:
+        for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
+            main.write(number, page)
+    except Damaged as error:
+        raise Error(f"the copy of the database cannot be read: {error.what}") from None
+    main.flush()
+    main.put(b"\1\1", JOURNAL_MODE)  # there is no WAL any more
+
+
+def _as_a_server_sends_it(text: bytes) -> str:
+    return text.partition(b"\0")[0].decode("utf-8", "surrogateescape")
+
+
+class CopyReader:
+    """Answers queries with the same values as a session would. Raises Unreadable."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+
+    def run(self, sql: str, params: Any = ()) -> Result:
+        with _reading():
+            cursor = self._connection.execute(sql, params)
+        result = Result(None)
+        result.columns = [name for name, *_ in cursor.description or ()]
+        result.pages = _pages(cursor)
+        return result
+
+
+def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
+    page: Page = []
+    size = 0
+    with _reading():
+        for row in cursor:
+            page.append(row)
+            size += sum(map(length_hint, row))  # which is 0 for a number
+            if size >= _PAGE_BYTES or len(page) == _PAGE_ROWS:
+                look()
+                yield page
+                page, size = [], 0
+    if page:
+        yield page
+
+
+@contextmanager
+def _reading() -> Iterator[None]:
+    try:
+        yield
+    except (sqlite3.Error, UnicodeError) as error:  # the latter for a name that is not UTF-8
+        raise Unreadable(f"{THIS_SQLITE} cannot read the copy of the database: {error}") from None

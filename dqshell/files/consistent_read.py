@@ -1,0 +1,168 @@
+"""Read whole tables as of one moment, at no cost to the application's writers.
+
+From 1.18.2 on, a node aborts after others have written 33 MB beside a reader (releases.DIES_OF_READERS). A transfer may
+take any time, and its client may be stopped or killed. So the first line that fits decides:
+
+    the server survives readers, or the user has a transaction  read in a transaction
+    the tables are small                                        the same, but write the output only after its end
+    the database can be copied, and our SQLite can read it      read the copy (see copies/dump.py)
+    otherwise                                                   warn, and read in a transaction
+"""
+
+from __future__ import annotations
+
+import marshal
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing
+from tempfile import TemporaryFile
+from time import monotonic
+from typing import Any, BinaryIO, Protocol
+
+from ..driver import Result, Session
+from ..driver.quirks.releases import DIES_OF_READERS
+from ..errors import ReadCutOff, TimedOut
+from ..output.console import Console
+from ..render.renderer import Write
+from ..sqltext.subquery import Subquery
+from ..system.atomic_file import MachineError, close, scratch_directory, scratch_space
+from ..system.interrupts import look
+
+# Tables are small up to an eighth of their database, within these bounds in bytes.
+ALWAYS_SMALL = 4 << 20
+_NEVER_SMALL = 32 << 20
+_SHARE = 8
+
+_VALUE = 8  # bytes that each value takes on its way, at least
+_FIRST_SAMPLE = 64  # rows
+_IN_MEMORY = 8 << 20  # characters of output
+
+
+class Reader(Protocol):
+    """A session, or a copy of its database."""
+
+    def run(self, sql: str, params: Any = (), /) -> Result: ...
+
+
+Plan = Callable[[Reader], Sequence[Subquery]]
+"""Returns the queries for the rows that are wanted. It may read the schema."""
+
+
+def read_consistently(
+    session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
+) -> None:
+    """Call `work` once, with the reader on which `plan` was called last. Its output reaches `write`. Raises Error."""
+    session.connect()
+    if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
+        with closing(_HeldOutput()) as held:
+            with session.atomic(write=False):
+                is_small = _is_small(session, plan(session))
+                if is_small:
+                    work(session, held.add)
+            for text in held:
+                look()
+                write(text)
+        if is_small:
+            return
+        with ExitStack() as stack:
+            if copy := _open_copy(stack, session, console, plan):
+                work(copy, write)
+                return
+    with session.atomic(write=False):
+        plan(session)
+        work(session, write)
+
+
+def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
+    [(size,)] = _numbers(session, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+    if size <= ALWAYS_SMALL:
+        return True
+    room = min(max(size / _SHARE, ALWAYS_SMALL), _NEVER_SMALL)
+    for query in queries:
+        room -= _size_of(session, query, room)
+        if room < 0:
+            return False
+    return True
+
+
+def _size_of(session: Session, query: Subquery, most: float) -> float:
+    """The bytes of a result, or some number above `most`. Growing samples keep the node from reading a large table."""
+    lengths = query.select(", ".join(f"length(CAST({name} AS BLOB)) AS {name}" for name in query.columns))
+    totals = ", ".join(f"total({name})" for name in query.columns)
+    sample = _FIRST_SAMPLE
+    while True:
+        [(rows, *sizes)] = _numbers(session, f"SELECT count(*), {totals} FROM ({lengths} LIMIT {sample})")
+        size = sum(sizes) + rows * query.width * _VALUE
+        if rows < sample or size > most:
+            return size
+        sample *= 4
+
+
+def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
+    return session.run(sql).fetchall()  # type: ignore[return-value]
+
+
+def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Reader | None:
+    """A copy of the database on which the plan's queries run. Warns and returns None if there can be none."""
+    from ..copies.dump import CopyOptions, NotSafe  # small tables need none of this
+    from ..copies.scratch_copy import Unreadable, scratch_copy
+
+    limit, begun = session.limits.statement, monotonic()
+
+    def progress(message: str) -> None:
+        if limit is not None and monotonic() - begun >= limit:
+            raise TimedOut(f"the database was not copied within {limit:g} s (see --statement-timeout)")
+        console.progress(message)
+
+    options = CopyOptions(console, session.readonly, preparing=limit)
+    session.connect()
+    leader = stack.enter_context(session.network.connect(session.node or session.addresses[0]))
+    leader.open(session.database)  # it exists, so the copy need not look for it
+    try:
+        copy = stack.enter_context(scratch_copy(leader, session.database, progress, options))
+        for query in plan(copy):
+            copy.run(f"{query.select('*')} LIMIT 0")
+    except (NotSafe, Unreadable, MachineError) as error:
+        stack.close()
+        console.warning(
+            f"{error.message}. So the rows are read from {leader.address}, which may crash if others write 33 MB "
+            "before that has ended"
+        )
+        return None
+    except ReadCutOff:
+        progress("")  # the time limit may be the cause
+        raise
+    console.progress("")
+    return copy
+
+
+class _HeldOutput:
+    """Output that waits, so that a pager or a slow pipe does not keep our transaction open. Raises MachineError."""
+
+    def __init__(self) -> None:
+        self._first: list[str] = []
+        self._size = 0
+        self._file: BinaryIO | None = None  # for the rest
+        self._pieces = 0  # in that file
+
+    def close(self) -> None:
+        if self._file is not None:
+            close(self._file)
+
+    def add(self, text: str) -> None:
+        self._size += len(text)
+        if self._size <= _IN_MEMORY:
+            self._first.append(text)
+            return
+        with scratch_space():
+            self._file = self._file or TemporaryFile(dir=scratch_directory())  # noqa: SIM115
+            marshal.dump(text, self._file)
+            self._file.flush()
+        self._pieces += 1
+
+    def __iter__(self) -> Iterator[str]:
+        """The same pieces, so that an interrupt never ends the output in the middle of a row."""
+        yield from self._first
+        if self._file is not None:
+            self._file.seek(0)
+            for _ in range(self._pieces):
+                yield marshal.load(self._file)

@@ -1,0 +1,22 @@
+"""Select from the result of a query, whatever its columns are called."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Subquery(NamedTuple):
+    """A SELECT that returns `width` columns."""
+
+    sql: str
+    width: int
+
+    @property
+    def columns(self) -> list[str]:
+        """The names of its columns in `select`. Their own names need not be unique."""
+        return [f"c{place}" for place in range(self.width)]
+
+    def select(self, expressions: str) -> str:
+        """A query of its rows, to which further clauses can be added."""
+        source = f"WITH dqshell_rows({', '.join(self.columns)}) AS ({self.sql}\n)"  # a comment may end it
+        return f"{source} SELECT {expressions} FROM dqshell_rows"
