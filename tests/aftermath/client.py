@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 # The types of requests (dqlite, src/protocol.h).
-LEADER, OPEN, EXEC_SQL, QUERY_SQL = 0, 3, 8, 9
+LEADER, OPEN, EXEC, EXEC_SQL, QUERY_SQL, DUMP = 0, 3, 5, 8, 9, 15
 ADD, ASSIGN, REMOVE, CLUSTER, TRANSFER, DESCRIBE, WEIGHT = 12, 13, 14, 16, 17, 18, 19
 VOTER, STANDBY = 0, 1
 BUSY = 5

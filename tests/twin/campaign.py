@@ -23,7 +23,7 @@ import pytest
 
 from tests.conftest import ROOT
 
-from . import clients, lxd, upgrades
+from . import clients, looking, lxd, upgrades
 from .scene import BOTH_FAIL, MISBEHAVED, SOUND, WORSE, Report, Scene, judge
 
 
@@ -32,6 +32,7 @@ def all_scenes(seeds: range = range(300), releases: tuple[str, str] | None = Non
     steps = {"old-new": releases} if releases else upgrades.UPGRADES
     scenes = [scene for title, (old, new) in steps.items() for scene in upgrades.scenes(title, old, new)]
     scenes += [clients.scene(seed, releases[1] if releases else "forky") for seed in seeds]
+    scenes += looking.scenes(releases[1] if releases else "forky")
     scenes += lxd.scenes()
     return {scene.name: scene for scene in scenes}
 

@@ -11,6 +11,7 @@ import click
 from ...errors import EXIT_CODE_MEANINGS
 from .catalog import COMMANDS, CommandEntry
 from .dot_command import DotCommandSpec
+from .footprint import in_words
 from .options import connection_options
 from .parsing import is_among, long, options_of
 
@@ -104,6 +105,9 @@ def explanation(entry: CommandEntry, width: int) -> str:
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
     _write_paragraphs(page, command.text)
+    if footprint := in_words(entry.name):
+        with page.section("Effects on the cluster"):
+            page.write_text(footprint)
     # Commands that read files have only a few of these options, so they list them as their own.
     shared = options_of(connection_options) if any("--servers" in option.opts for option in command.options) else []
     own = [option for option in command.options if not (shared and is_among(option, connection_options))]
