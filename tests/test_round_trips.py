@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import random
 import struct
-from functools import partial
 from math import inf, isfinite
 from typing import TYPE_CHECKING
 
@@ -14,7 +13,7 @@ import pytest
 from dqshell.commands.data.tables import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.files.exporting import all_rows, export, export_to_file
+from dqshell.files.exporting import TableExport, export_to_file
 from dqshell.files.importing.plan import ImportPlan
 from dqshell.files.importing.run import Import
 from dqshell.files.importing.source import ImportSource
@@ -178,7 +177,7 @@ def test_files(name: str, has_header: bool, databases: Databases, database: str,
             path = str(tmp_path / f"{table}.{name}")
             settings = settings_for(path)
             settings.headers = has_header
-            work = partial(export, session, all_rows(session, table), settings, is_table=True)
+            work = TableExport(session, console(), table, settings).run
             export_to_file(work, settings, path, lambda: None)
             other.run(f"CREATE TABLE {table} ({columns})")
             plan = ImportPlan(path, table, header=has_header and "json" not in name)

@@ -8,8 +8,9 @@ from __future__ import annotations
 import json
 import os
 import sqlite3
-from collections.abc import Callable
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
 from dataclasses import asdict, dataclass
 from functools import partial
 from hashlib import sha256
@@ -149,8 +150,20 @@ def back_up(
         # SQLite tries the CHECK constraints only if it may write.
         check = partial(check_file, main.partial, progress, options="mode=rw")
         elsewhere = shell_command("dqshell", "backup", database, "FILE", "--node", "NODE")
-        check_copy(main, database, check, notice, f"Try another node: `{elsewhere}`.")
+        with _syncing(main):
+            check_copy(main, database, check, notice, f"Try another node: `{elsewhere}`.")
         return publish(main, manifest_file, progress, database, connection.address, role, begun)
+
+
+@contextmanager
+def _syncing(file: AtomicFile) -> Iterator[None]:
+    """Write a file to the disk meanwhile, which takes about as long as its check. Raises Error."""
+    with ThreadPoolExecutor(1) as pool:
+        finish = file.sync
+        with suppress(RuntimeError):  # the system allows no more threads
+            finish = pool.submit(file.sync).result
+        yield
+        finish()
 
 
 def _create_private(path: str) -> BinaryIO:

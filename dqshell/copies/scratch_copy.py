@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import marshal
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from io import FileIO
-from operator import length_hint
 from typing import Any
 
 from ..datadir.page_file import PageFile, scratch_database
@@ -23,7 +23,7 @@ from ..system.progress import ReportProgress
 from ..wire.rows import Page
 from .dump import CopyOptions, fetch
 
-_PAGE_BYTES = 1 << 18  # of texts and blobs in one page of rows
+_PAGE_BYTES = 1 << 18  # in one page of rows
 _PAGE_ROWS = 1000
 
 
@@ -98,7 +98,7 @@ def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
     with _reading():
         for row in cursor:
             page.append(row)
-            size += sum(map(length_hint, row))  # which is 0 for a number
+            size += len(marshal.dumps(row))  # the quickest way to measure values of any type
             if size >= _PAGE_BYTES or len(page) == _PAGE_ROWS:
                 look()
                 yield page

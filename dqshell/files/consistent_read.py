@@ -160,7 +160,7 @@ class _HeldOutput:
         self._pieces += 1
 
     def __iter__(self) -> Iterator[str]:
-        """The same pieces, so that an interrupt never ends the output in the middle of a row."""
+        """The pieces as they were added, each with whole rows."""
         yield from self._first
         if self._file is not None:
             self._file.seek(0)

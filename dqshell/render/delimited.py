@@ -84,7 +84,6 @@ class Csv(List):
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
-        self._must_be_quoted = re.compile(rf"[^!#-&(-~]|{re.escape(self._separator)}").search
         # If the separator may occur in a number, numbers must be quoted, too.
         if not set(settings.separator).isdisjoint(_IN_NUMBERS) or not settings.separator:
             self._convert[int] = lambda column: self._quoted(self._integers(column))
@@ -98,25 +97,32 @@ class Csv(List):
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         texts = self._quoted(_no_formulas(column) if self._settings.formulas_as_text else column)
-        if self._is_first or self._has_one_column:
-            return [text if text[0] == '"' or _MISLEADING.isdisjoint(text) else f'"{text}"' for text in texts]
+        if (self._is_first or self._has_one_column) and _may_mislead("".join(texts)):
+            return [text if text[0] == '"' or not _may_mislead(text) else f'"{text}"' for text in texts]
         return texts
 
     def _quoted(self, column: Sequence[str]) -> Sequence[str]:
-        must_be = self._must_be_quoted
-        if all(column) and "\\N" not in column and not must_be("".join(column)):
+        is_odd, separator = _HAS_ODD_CHARACTER, self._separator
+        together = "".join(column)
+        if all(column) and "\\N" not in column and separator not in together and not is_odd(together):
             return column
         return [
-            '"' + cell.replace('"', '""') + '"' if not cell or cell == "\\N" or must_be(cell) else cell
+            '"' + cell.replace('"', '""') + '"'
+            if not cell or cell == "\\N" or separator in cell or is_odd(cell)
+            else cell
             for cell in column
         ]
 
 
-_MISLEADING = frozenset(";|[{")
+_HAS_ODD_CHARACTER = re.compile("[^!#-&(-~]").search
 _IN_NUMBERS = "0123456789abcdef+-.nul\\x"  # and in blobs
 
 # Characters that begin a formula in a spreadsheet. Some spreadsheets ignore a tab or a line end before them.
 _BEGINS_FORMULA = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
+
+
+def _may_mislead(text: str) -> bool:
+    return ";" in text or "|" in text or "[" in text or "{" in text
 
 
 def _no_formulas(column: Sequence[str]) -> Sequence[str]:

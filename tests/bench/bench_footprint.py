@@ -70,13 +70,15 @@ class Cost:
 
 
 def write(client: Client, cost: Cost, ended: threading.Event) -> None:
+    """A pause is the time from one answer to the next. The wait for an answer alone would miss short stalls."""
+    last = time.monotonic()
     while not ended.wait(1 / 35):
-        begun = time.monotonic()
         try:
             client.execute("INSERT INTO events(note) VALUES ('written')")
         except Failure:
             cost.failed += 1
-        cost.pause = max(cost.pause, time.monotonic() - begun)
+        now = time.monotonic()
+        cost.pause, last = max(cost.pause, now - last), now
 
 
 def memory(pid: int, key: str) -> float:
@@ -120,11 +122,11 @@ def in_turn(release: str, megabytes: int) -> dict[str, list[Cost]]:
         return costs
 
 
-def report(title: str, costs: dict[str, list[Cost]]) -> None:
+def report(release: str, size: str, costs: dict[str, list[Cost]]) -> None:
     def median(name: str, figure: str) -> float:
         return statistics.median(getattr(cost, figure) for cost in costs[name])
 
-    print(f"\n{title:20} seconds  failed  pause in ms  peak in MB  kept in MB")
+    print(f"\n{release + ', ' + size:20} seconds  failed  pause in ms  peak in MB  kept in MB")
     for name, runs in costs.items():
         print(
             f"{name:20} {median(name, 'seconds'):7.2f} {sum(cost.failed for cost in runs):7} "
@@ -133,8 +135,11 @@ def report(title: str, costs: dict[str, list[Cost]]) -> None:
     worst = max(OURS, key=partial(median, figure="pause"))
     print(f"failed writes: {sum(cost.failed for name in OURS for cost in costs[name])}")
     print(f"memory kept: {max(median(name, 'kept') for name in OURS):.0f} MB")
-    print(f"longest pause, of {worst}: ratio {median(worst, 'pause') / median(GO, 'pause'):.2f} to {GO}")
-    print(f"time of backup: ratio {median('backup', 'seconds') / median(BARE, 'seconds'):.2f} to {BARE}", flush=True)
+    print(f"{size}: longest pause, of {worst}: ratio {median(worst, 'pause') / median(GO, 'pause'):.2f} to {GO}")
+    print(
+        f"{size}: time of backup: ratio {median('backup', 'seconds') / median(BARE, 'seconds'):.2f} to {BARE}",
+        flush=True,
+    )
 
 
 def main(words: list[str]) -> None:
@@ -142,7 +147,7 @@ def main(words: list[str]) -> None:
         sys.exit("go-dqlite's shell is missing: apt-get install go-dqlite")
     for release in [word for word in words if not word.isdecimal()] or ["trixie", "forky"]:
         for megabytes in [int(word) for word in words if word.isdecimal()] or [25, 250]:
-            report(f"{release}, {megabytes} MB", in_turn(release, megabytes))
+            report(release, f"{megabytes} MB", in_turn(release, megabytes))
 
 
 if __name__ == "__main__":
