@@ -46,9 +46,8 @@ def compare(
     Before it reports a difference, it makes a test write that changes no row and no table, and checks that the node
     applies it. --readonly forbids the test write, so a difference then counts only while others write.
 
-    Run it when the cluster is quiet: each node copies the whole database in its memory, and serves no other client
-    meanwhile. The nodes are asked one after another. The leader is asked once for each of them, and more often if
-    something seems to differ.
+    Each node copies the whole database in its memory, and serves no other client meanwhile. The nodes are asked one
+    after another. The leader is asked once for each of them, and more often if something seems to differ.
 
     Examples:
       dqshell compare library
