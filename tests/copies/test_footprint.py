@@ -75,6 +75,8 @@ def actions_of(kind: int, body: bytes) -> Iterator[Action]:
         if text_of(body) == DATABASE or (compares_beginnings and DATABASE.startswith(text_of(body))):
             yield COPY
     if kind in (client.EXEC_SQL, client.QUERY_SQL):
+        if server_version() == (1, 18, 2) and text_of(body[8:]) == "BEGIN IMMEDIATE; ROLLBACK":
+            return  # an exception that docs/footprint.md explains
         for sql in map(str.strip, text_of(body[8:]).split(";")):
             if not HARMLESS.match(sql):
                 print(f"not known to be harmless: {sql[:80]}")
