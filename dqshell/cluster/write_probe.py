@@ -5,7 +5,14 @@ from __future__ import annotations
 from time import monotonic
 
 from ..driver import Listener
-from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
+from ..driver.quirks.releases import (
+    COMPARES_BEGINNINGS,
+    HANGS_ON_CUT_RESULTS,
+    KEEPS_TRANSACTIONS,
+    KINDS,
+    Releases,
+    identify,
+)
 from ..driver.routing.cluster_cache import Databases
 from ..driver.routing.databases import look_up
 from ..driver.routing.member_releases import risk_of_another_database
@@ -46,6 +53,8 @@ def prove_write(
                 [(version,)] = session.run("PRAGMA user_version").fetchall()
                 session.run(f"PRAGMA user_version = {version!r}")
         _log.info("the test write to %r has succeeded", database)
+        if not kind.may(COMPARES_BEGINNINGS) and not known.has(database, members):
+            known.add(database, members)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
         problem = _about_the_lock(database, monotonic() - begun, leader, kind, len(view.voters))
