@@ -176,7 +176,9 @@ def test_only_databases_of_this_very_cluster_are_opened_unasked(sim, tmp_path):
 
 
 def problem_of(sim, database="db", readonly=False, view=None):
-    return prove_write(database, view or voters(3).view, Target([N1], sim.network), sim.told, readonly)[1]
+    return prove_write(
+        database, view or voters(3).view, Target([N1], sim.network), sim.told, readonly, Databases("/dev/null")
+    )[1]
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=str)
@@ -201,7 +203,9 @@ def test_a_test_write_whose_commit_is_not_confirmed_is_a_problem(sim, fault):
 def test_a_test_write_without_a_leader_is_a_problem(sim):
     sim.fail("BEGIN IMMEDIATE", CRASH.but(then=lambda: sim.down.update([N1, N2, N3])))
     target = Target([N1], sim.network, wait=0)
-    assert prove_write("db", voters(3).view, target, sim.told, False)[1] == Facts("no write", "db")
+    assert prove_write("db", voters(3).view, target, sim.told, False, Databases("/dev/null"))[1] == Facts(
+        "no write", "db"
+    )
 
 
 def test_a_test_write_starts_at_the_given_node_if_no_leader_is_known(sim):
@@ -214,14 +218,17 @@ def test_a_test_write_tells_how_long_the_write_took_without_the_time_to_connect(
     sim.kind = V1_18_1
     sim.fail("DUMP", SYNTAX.but(then=lambda: sim.clock.sleep(3)))
     sim.fail("BEGIN IMMEDIATE", BUSY.but(then=lambda: sim.clock.sleep(2)))
-    assert prove_write("db", voters(3).view, Target([N1], sim.network), sim.told, False) == (pytest.approx(2005), "")
+    assert prove_write("db", voters(3).view, Target([N1], sim.network), sim.told, False, Databases("/dev/null")) == (
+        pytest.approx(2005),
+        "",
+    )
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=str)
 def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim, kind):
     sim.kind = kind
     sim.sqlite.execute("BEGIN IMMEDIATE")
-    problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False)[1]
+    problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))[1]
     assert (problem, N1 in problem) == (Facts("db", 5), kind in (V1_18_2, NEWEST))
     assert ("hide" in problem) == (kind is V1_18_2)
     assert problem.lower() == Facts("transfer the leadership")
@@ -238,7 +245,7 @@ def test_no_test_write_goes_to_a_missing_database_or_from_a_read_only_session(si
 
 def test_the_release_of_the_leader_decides_whether_opening_is_a_risk(sim, monkeypatch):
     upgrade_only(N1, V1_18_1, sim, monkeypatch)
-    prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False)
+    prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))
     assert sim.count("DUMP") > 0
 
 
