@@ -234,6 +234,9 @@ class Console(Listener):
     def notice(self, message: str) -> None:
         self.tell("notice", message, shown=not self._verbosity.quiet)
 
+    def caveat(self, message: str) -> None:
+        self.tell("notice", message, shown=True)
+
     def greet(self, text: str) -> None:
         """Write the first lines of the prompt, which are only for a person who has not asked for silence."""
         if self.environment.stderr_is_terminal and not (self._verbosity.quiet or self._verbosity.as_json):

@@ -120,6 +120,11 @@ class Interpreter:
     def has_begun(self) -> bool:
         return self.position.number > 0
 
+    @property
+    def has_read_text(self) -> bool:
+        """Whether there was any input, if only a comment."""
+        return bool(self._beginning.strip())
+
     def was_run(self, further: int = 0) -> bool:
         """Whether to skip this item, or the one `further` items later."""
         return self.position.number + further < self.position.first
@@ -131,7 +136,7 @@ class Interpreter:
             session.temporary.take_over(temporary)
         elif temporary.are_there:
             temporary.disconnected()
-            self.console.notice(f"lost with the last connection: {temporary.lost}")
+            self.console.caveat(f"lost with the last connection: {temporary.lost}")
         session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
         self.session.close()
         self._executor.session = session
@@ -483,8 +488,7 @@ class Interpreter:
         is_unreported = transaction.stage is Stage.EXPIRED or (self._in_script and not self.failures.count)
         is_left = transaction.is_open or (transaction.is_lost and is_unreported)
         if is_left and self.failures.has_stopped:
-            message = "the open transaction is rolled back: none of its statements was applied"
-            self.console.tell("notice", message, shown=True)  # even with --quiet
+            self.console.caveat("the open transaction is rolled back: none of its statements was applied")
         elif is_left:
             self.failures.report(Error("the input ended inside a transaction, which is rolled back: not applied"))
         if self._in_script and self.options.keeps_going and self.failures.count > 1:
@@ -492,4 +496,4 @@ class Interpreter:
                 f"{self.failures.count} of {self.position.number} failed; the exit code is that of the first"
             )
         if self.position.number < self.position.first - 1 and self.failures.exit_code is ExitCode.OK:
-            self.console.notice(f"no statement was run: the input ends before statement {self.position.first}")
+            self.console.caveat(f"no statement was run: the input ends before statement {self.position.first}")

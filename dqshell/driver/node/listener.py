@@ -26,6 +26,10 @@ class Listener:
     def notice(self, message: str) -> None:
         """Something that the user should know, in one line."""
 
+    def caveat(self, message: str) -> None:
+        """A notice that data may be lost, left out or altered. `--quiet` does not hide it."""
+        self.notice(message)
+
     def urgent_notice(self, message: str) -> None:
         """A notice that must not wait for the reader of the results, because a node waits for us."""
         self.notice(message)
