@@ -57,6 +57,7 @@ DIFFERENCES = [
     Difference(
         "Harmless input was refused, and now works.",
         {
+            "ec9dea1": "test_every_command_takes_those_options_of_sqlite3_that_it_can_obey",
             "45629e6": "test_a_mistyped_table_is_an_error",
             "e150fa5": """test_a_key_that_comes_late_is_refused_with_its_line test_a_setting_of_sqlite3_is_not_ignored
                 test_a_write_and_a_database_belong_together""",

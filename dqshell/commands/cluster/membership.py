@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from functools import partial
 
 import click
 
@@ -22,6 +23,7 @@ from ..framework.catalog import plannable
 from ..framework.operator import Operator, member, no_proof_option
 from ..framework.options import change_options, connection_options, dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
+from ..framework.result import Result
 
 ROLES = {name.replace("-", ""): role for role, name in enumerate(ROLE_NAMES)}
 
@@ -275,8 +277,10 @@ def plan(call: Call, *words: str) -> None:
 @click.option("--away-from", type=Kind("NODE"), help="do nothing if this node does not lead now")
 @yes_option
 @dry_run_option
-@connection_options
-def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None) -> None:
+@show_options
+def transfer(
+    call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None
+) -> Result | None:
     """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. A unique beginning
     of an address or id is enough, unless it is itself an IP address.
 
@@ -295,14 +299,15 @@ def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None,
     operator = call.operator()
     console, target = operator.console, operator.target
     plan = moving.plan(operator.survey(), voter, expected=expect_leader, away_from=away_from, policy=operator.policy)
+    before, chosen = operator.known_members(), plan.next_leader.address
+    result = partial(operator.result, before=before, leader=chosen, leaderless_ms=None)
     if plan.is_done:
-        console.line(f"{plan.next_leader.address} leads already")
-        return
-    operator.warn_if_taken_back([(plan.next_leader.address, VOTER)])
+        return result(f"{chosen} leads already", steps=[], after=before)
+    operator.warn_if_taken_back([(chosen, VOTER)])
     text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
     if operator.dry_run:
-        console.line(text)
-        return
+        planned = [one.changed(leads=one.address == chosen) for one in before]
+        return result(text, steps=[f"move the leadership to {chosen}"], after=planned)
     console.confirm(text)
     leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
     what = (
@@ -310,5 +315,13 @@ def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None,
         if gap is not None
         else "though not by this request alone, so the time without a leader is unknown"
     )
-    console.line(f"{plan.leader.address} -> {leader}, {what}")
+    moved = result(
+        f"{plan.leader.address} -> {leader}, {what}",
+        steps=[f"move the leadership to {leader}"],
+        after=operator.members_afterwards(),
+        leader=leader,
+        leaderless_ms=None if gap is None else round(gap),
+    )
+    call.show(moved)  # first, because the session of a prompt may fail to follow
     call.leadership_moved()
+    return None

@@ -10,8 +10,9 @@ from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused
 from ...monitoring.node_table import show_nodes, unconfirmed, why_no_leader
 from ...system.shell_command import shell_command
 from ..framework.call import Call
-from ..framework.options import connection_options, show_options, yes_option
-from ..framework.parsing import Command, Kind
+from ..framework.options import show_options, yes_option
+from ..framework.parsing import DIRECTORY, Command, Kind
+from ..framework.result import Result
 
 _PROMETHEUS = "prometheus"
 
@@ -64,8 +65,8 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 @click.command(cls=Command)
 @click.option("--id", is_flag=True, help="print its id instead")
 @click.option("--fresh", is_flag=True, help="exit with 3 if no majority of the voters confirms it within --wait")
-@connection_options
-def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
+@show_options
+def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> Result:
     """Print only the address of the leader. Exits with 3 if there is none.
 
     A leader that has just lost its majority still claims to lead for some seconds. In that case, a notice follows the
@@ -74,6 +75,7 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
     Examples:
       dqshell leader
       dqshell leader --wait 60
+      dqshell leader -f json
     """
     console, target = call.console, call.target
     patient = wait is not None
@@ -86,13 +88,17 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
         with connect_to_leader(console, target, patient) as connection:
             found = connection.server
         assert found is not None
-        console.line(str(found.id) if id else found.address)
-        return
+        return _leader_result(found.address, found.id, None, id)
     if view.leader is None:
         raise view.out_of_reach() or NoLeader(why_no_leader(view), view.report())
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
-    console.line(str(view.leader.id) if id else view.leader.address)
+    return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, id)
+
+
+def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> Result:
+    """`is_confirmed`: a majority of the voters names it; None if they were not asked."""
+    return Result.record(str(id) if shows_id else address, address=address, id=str(id), confirmed=is_confirmed)
 
 
 @click.command(cls=Command)
@@ -109,7 +115,7 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
     "--max-latency", type=Kind("MS", MILLISECONDS.parse), help="report a voter that takes longer than this to answer"
 )
 @click.option(
-    "--directory", type=Kind("DIR"), help="the local node's data directory, to tell why it is down and when it voted"
+    "--directory", type=DIRECTORY, help="the local node's data directory, to tell why it is down and when it voted"
 )
 @click.option(
     "--cluster-label", type=Kind("NAME"), help="with -f prometheus: the label `cluster`  [default: the name after -C]"

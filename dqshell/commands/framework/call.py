@@ -22,6 +22,7 @@ from ...system.environment import Environment
 from ...system.shell_command import GIVEN, shell_command
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
+from .result import Result
 
 if TYPE_CHECKING:
     from ...cluster.policy import Policy
@@ -103,6 +104,15 @@ class Call:
     def has_console(self) -> bool:
         """Whether the command has opened its console."""
         return "console" in vars(self)
+
+    @property
+    def has_format(self) -> bool:
+        """Whether -f was given, so that nothing but the result may go to stdout. A dot-command never has it."""
+        return self.values.get("format") is not None
+
+    def show(self, result: Result) -> None:
+        """Print a result. A command returns its result instead, unless something must follow it."""
+        result.show(self.console, self.has_format)
 
     def end_progress(self) -> None:
         """Clear the line of progress, if there may be one."""
@@ -219,7 +229,9 @@ class Call:
         from .operator import Operator
 
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
-        return Operator(self.console, self.target, policy=self.policy(), force=force, dry_run=dry_run)
+        return Operator(
+            self.console, self.target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format
+        )
 
     def policy(self) -> Policy:
         """Which nodes should lead, and which database is the application's, according to the settings."""

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import click
 
-from .options import sql_options
+from .options import format_option, sql_options
 from .parsing import Command, options_of, peek
 
 
@@ -128,7 +128,8 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
         if inner in plannable():
             return inner, ["--dry-run", *others]
     elif any(one.startswith(f"{name} ") for one in COMMANDS):
-        inner, others = take_word(rest, COMMANDS[name].load().options)
+        options = {option.name: option for option in (*options_of(format_option), *COMMANDS[name].load().options)}
+        inner, others = take_word(rest, list(options.values()))
         if f"{name} {inner}" in COMMANDS:  # such as "sandbox up"
             return f"{name} {inner}", others
     return name, rest

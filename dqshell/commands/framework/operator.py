@@ -13,7 +13,7 @@ import click
 from ...cluster import quorum_check
 from ...cluster.administrator import Administrator, still_present
 from ...cluster.node import View
-from ...cluster.plan import Plan
+from ...cluster.plan import Members, Plan
 from ...cluster.policy import Policy
 from ...cluster.quorum import Member, Standing
 from ...cluster.remedy import remedy
@@ -22,11 +22,12 @@ from ...cluster.transfer import consequence
 from ...cluster.transfer_guards import must_not_lead_again
 from ...config import settings
 from ...config.settings import ChosenSettings
-from ...driver import SPARE, VOTER
+from ...driver import SPARE, VOTER, role_name
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.from_settings import select
-from ...errors import NoLeader, Refused
+from ...errors import NoLeader, Refused, Unavailable
 from ...output.console import Console
+from .result import Result, Row
 
 if TYPE_CHECKING:
     from ...cluster.product_members import Membership
@@ -38,7 +39,11 @@ no_proof_option = click.option(
 
 
 class Operator(Administrator):
-    """An administrator who shows plans on the `console`, and asks there. `dry_run`: only show the plan."""
+    """An administrator who shows plans on the `console`, and asks there.
+
+    dry_run     only show the plan
+    has_format  a program reads the result
+    """
 
     def __init__(
         self,
@@ -48,10 +53,12 @@ class Operator(Administrator):
         policy: Policy | None = None,
         force: bool = False,
         dry_run: bool = False,
+        has_format: bool = False,
     ) -> None:
         super().__init__(target, console, policy or Policy(), force)
         self.console = console
         self.dry_run = dry_run
+        self.has_format = has_format
 
     def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.
@@ -108,8 +115,8 @@ class Operator(Administrator):
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
 
     def tell(self, line: str) -> None:
-        """Show what will be done: as the result of a dry run, otherwise as a notice."""
-        if self.dry_run:
+        """Show what will be done: as the text of a dry run, otherwise as a notice."""
+        if self.dry_run and not self.has_format:
             self.console.paragraph(line)
         else:
             self.console.notice(line)
@@ -130,6 +137,29 @@ class Operator(Administrator):
             self.console.paragraph(f"{what}; but since then: {error.message}")
         else:
             self.console.paragraph(f"{what}; {Standing(members)}")
+
+    def result(
+        self, *text: str, steps: Iterable[object], before: Members, after: Members | None, **fields: object
+    ) -> Result:
+        """The result of a change. `after` is None if the cluster could not be seen afterwards."""
+        return Result.change(
+            *text,
+            steps=[str(step) for step in steps],
+            dry_run=self.dry_run,
+            before=_state(before),
+            after=None if after is None else _state(after),
+            **fields,
+        )
+
+    def members_afterwards(self) -> Members | None:
+        """The members for a result whose text does without them. A failure to see them does not undo the change."""
+        if not self.has_format:
+            return None
+        try:
+            return self.members()[1]
+        except (Unavailable, Refused) as error:
+            self.console.warning(f"it is done, but the state of the cluster is not known: {error.message}")
+            return None
 
     # Clusters that a product manages.
 
@@ -184,6 +214,27 @@ class Operator(Administrator):
         if not self.view.nodes:
             self.survey()
         return product_members.ask(self.view, self.target.network)
+
+
+def _state(members: Members) -> Row:
+    standing = Standing(members)
+    return {
+        "leader": next((one.address for one in members if one.leads), None),
+        "voters": standing.voters,
+        "online": standing.online,
+        "quorum": standing.quorum,
+        "tolerates": standing.tolerates,
+        "members": [
+            {
+                "id": str(one.id),
+                "address": one.address,
+                "role": role_name(one.role),
+                "online": one.online,
+                "drained": one.drained,
+            }
+            for one in members
+        ],
+    }
 
 
 def _taken_back(product: Product, why: str, advice: str) -> Refused:

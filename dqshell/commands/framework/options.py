@@ -14,7 +14,7 @@ from ...config.schema import SECONDS
 from ...errors import InterfaceError
 from ...render.settings import MODE_NAMES, Settings
 from ...system.shell_command import shell_command
-from .parsing import Decorator, Kind, given_options, together
+from .parsing import DIRECTORY, Decorator, Kind, PathKind, given_options, together
 from .words import split_words
 
 MOST_PARAMETERS = 32766  # the highest number that SQLite accepts by default
@@ -27,6 +27,8 @@ VERBS = _ALONE | set(
 
 _KEYS = {key.option: key for key in SETTINGS.values()}
 _NUMBER = setting_types.SettingType("a number", int, limits=(0, 999_999_999))
+_MESSAGE_FILE = PathKind("FILE", "standard output is only for results; /dev/stderr works")
+NO_KEY_FROM_STDIN = "standard input is kept for SQL, data and answers"
 
 
 def one_of(words: str) -> Kind:
@@ -58,7 +60,9 @@ def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> 
         return click.option(*flags, is_flag=True, help=help)
     if isinstance(key.default, float):
         help += f"  [default: {key.default:g}]"
-    return click.option(*flags, type=Kind(value, read or key.kind.parse), help=help)
+    read = read or key.kind.parse
+    kind = PathKind(value, NO_KEY_FROM_STDIN, read) if key.kind.is_path else Kind(value, read)
+    return click.option(*flags, type=kind, help=help)
 
 
 def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
@@ -162,7 +166,7 @@ format_option = click.option(
 )
 directory_option = click.option(
     "--directory",
-    type=Kind("DIR"),
+    type=DIRECTORY,
     help="use the data directory of a node, or a copy of one, instead of a running cluster",
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="answer all questions with yes")
@@ -203,14 +207,20 @@ message_options = together(
     click.option(
         "--errors", type=one_of("text|json"), help="how errors look on stderr: text, or json, one object a line"
     ),
-    click.option("-q", "--quiet", is_flag=True, help="print only errors"),
+    click.option("-q", "--quiet", is_flag=True, help="print no notices and no progress; warnings and errors stay"),
     click.option(
         "-v",
         "--verbose",
         is_flag=True,
         help="print which nodes were asked, and what was retried; -vv adds the debug log",
     ),
-    click.option("--log", type=Kind("FILE"), help="append all messages to this file, with the time"),
+    click.option("--log", type=_MESSAGE_FILE, help="append all messages to this file, with the time"),
+    click.option(
+        "--trace",
+        type=_MESSAGE_FILE,
+        help="append each request and answer to this file, with all values masked (DQSHELL_TRACE)",
+    ),
+    click.option("--trace-values", is_flag=True, help="do not mask the values in the trace"),
 )
 readonly_options = together(
     _setting_option("--readonly"),
@@ -235,12 +245,6 @@ connection_options = together(
     _setting_option("--wait SECONDS"),
     readonly_options,
     message_options,
-    click.option(
-        "--trace",
-        type=Kind("FILE"),
-        help="append each request and answer to this file, with all values masked (DQSHELL_TRACE)",
-    ),
-    click.option("--trace-values", is_flag=True, help="do not mask the values in the trace"),
 )
 data_options = together(cluster_option, message_options)  # for commands that read data directories
 change_options = together(yes_option, force_option, dry_run_option, connection_options)

@@ -12,6 +12,7 @@ import click
 
 from ...errors import Cancelled, Error, InterfaceError
 from ...system.shell_command import GIVEN, shell_command
+from .result import Result
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -51,6 +52,29 @@ class Kind(click.ParamType):  # type: ignore[type-arg]
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         candidates: list[CompletionItem] = ctx.obj.candidates(self.name, ctx, incomplete)
         return candidates
+
+
+class PathKind(Kind):
+    """The type of every value that names a file or a directory, so that "-" is never taken for a name.
+
+    With a `refusal`, which gives the reason, "-" is an error. Otherwise the command gets it, and uses stdin or stdout.
+    """
+
+    def __init__(self, name: str, refusal: str | None, read: Callable[[str], object] = str) -> None:
+        super().__init__(name, read)
+        self.refusal = refusal
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> object:
+        if value == "-" and self.refusal:
+            what = param.opts[-1] if isinstance(param, click.Option) else self.name
+            raise InterfaceError(
+                f'{what} cannot be "-": {self.refusal}', advice='Give a path. If its name really is "-", write ./-'
+            )
+        return super().convert(value, param, ctx)
+
+
+FILE_OR_STREAM = PathKind("FILE", None)
+DIRECTORY = PathKind("DIR", "standard input or output cannot stand for a directory")
 
 
 class Command(click.Command):
@@ -122,7 +146,7 @@ class Command(click.Command):
         return self.run(ctx.obj.call(self, ctx), words)
 
     def run(self, call: Any, words: Sequence[str]) -> object:
-        """Call the function. It may return an exit code. Raises Error."""
+        """Call the function, and print the Result that it returns. Returns its exit code, if any. Raises Error."""
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
         words = list(words)
@@ -132,10 +156,14 @@ class Command(click.Command):
                 if not call.at_prompt:
                     GIVEN.values["opened"] = words[index]
         try:
-            return self.callback(call, *words, **{name: call.values[name] for name in keywords})
+            result = self.callback(call, *words, **{name: call.values[name] for name in keywords})
         except (Error, Cancelled):
             call.end_progress()  # another console reports the error
             raise
+        if isinstance(result, Result):
+            call.show(result)
+            return result.exit_code
+        return result
 
 
 def _with_long_flags(params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool) -> list[str]:

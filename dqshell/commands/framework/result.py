@@ -1,0 +1,65 @@
+"""Hold what a command has found or done, and print it for a person or for a program."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ...errors import ExitCode
+
+if TYPE_CHECKING:
+    from ...output.console import Console
+
+Row = Mapping[str, Any]  # its values are those that JSON has
+
+
+class Result(NamedTuple):
+    """What the function of a command returns. With `-f json`, it is an array with an object for each row.
+
+    rows     all have the same keys, whatever has happened; a value that is not known is None
+    columns  the keys that formats other than JSON show; if there are none, these formats show the text
+    text     the lines that are shown without -f; None if the rows are shown then, too
+    wraps    the text consists of sentences, which are fitted to a terminal
+    """
+
+    rows: Sequence[Row]
+    columns: Sequence[str]
+    text: Sequence[str] | None = None
+    wraps: bool = False
+    exit_code: ExitCode = ExitCode.OK
+
+    @classmethod
+    def table(cls, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> Result:
+        """Any number of rows."""
+        return cls([dict(zip(columns, row, strict=True)) for row in rows], columns)
+
+    @classmethod
+    def record(cls, *text: str, **fields: object) -> Result:
+        """One row, and the lines that say the same to a person."""
+        return cls([fields], list(fields), text)
+
+    @classmethod
+    def change(
+        cls, *text: str, steps: Sequence[str], dry_run: bool, before: Row | None, after: Row | None, **fields: object
+    ) -> Result:
+        """The result of a command that changes something. It has no `steps` if there was nothing to do.
+
+        Of a dry run, `steps` and `after` are what is planned. A state that is not known is None.
+        """
+        fields.update(changed=bool(steps) and not dry_run, dry_run=dry_run, steps=list(steps))
+        return cls([{**fields, "before": before, "after": after}], list(fields), text)
+
+    def with_exit_code(self, code: ExitCode) -> Result:
+        return self._replace(exit_code=code)
+
+    def show(self, console: Console, has_format: bool) -> None:
+        """Print it. `has_format`: the command was given -f."""
+        is_json = console.settings.mode in ("json", "jsonl")
+        shows_rows = has_format and (is_json or bool(self.columns))
+        if self.text is None or shows_rows:
+            keys = list(self.rows[0]) if is_json and self.rows else self.columns
+            console.show(keys, [[row[key] for key in keys] for row in self.rows])
+            return
+        write = console.paragraph if self.wraps else console.line
+        for line in self.text:
+            write(line)
