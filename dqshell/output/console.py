@@ -64,6 +64,7 @@ class Console(Listener):
         self.usual_database = ""  # the database of the settings, if the user has named another one
         self.cluster = ""  # the name with which it was chosen
         self.prompt_color = "none"
+        self.is_watching = False  # results follow each other by themselves, so no pager may wait for a key
         self.must_be_fresh = False  # whether reads must be current: see check_reads
         self.lacks: Container[str] = ()  # options that the command does not have, so that no hint names them
         self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
@@ -144,7 +145,7 @@ class Console(Listener):
         self.write(f"{self._for_terminal(text) if self.on_terminal else text}\n")
 
     def renderer(self, fits: bool = True) -> Renderer:
-        """A renderer for one result set, in the selected mode. If it `fits`, tables are cut to a terminal's width."""
+        """A renderer for one result set, in the selected mode. If it `fits`, auto keeps to a terminal's width."""
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None
         settings = self.settings
         if self._output_file is not None and self._output_file.settings is not None:

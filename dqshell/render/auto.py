@@ -15,6 +15,11 @@ from .settings import Settings
 from .table import Row, TableRenderer
 from .values import are_numbers
 
+# The first rows decide the form: so many, or those that arrive in this time.
+_FIRST_ROWS = 1000
+_FIRST_SECONDS = 0.1
+
+_LEAST_WIDTH = 4  # of a column, if late rows leave no room for readable ones
 _READABLE = 10  # the least width in which texts are wrapped
 _LONG_NAME = 20  # a longer name of a column is usually an expression, and may be wrapped
 _LONGEST_NUMBER = len("-1.2345678901234567e+300")
@@ -29,11 +34,14 @@ def open_auto(settings: Settings, write: Write) -> Renderer:
 class FittedTable(TableRenderer):
     """A table of at most `screen` cells in width, or else the vertical form."""
 
+    _blob_shown = Renderer._blob_shown
+
     def __init__(self, settings: Settings, write: Write, screen: int) -> None:
         super().__init__(settings, write)
         self._screen = screen
         self._vertical: Vertical | None = None
         self._pages: list[Page] = []  # until the form is chosen
+        self._first_rows: list[Row] = []  # the same as texts
 
     def _prepare(self) -> None:
         super()._prepare()
@@ -45,7 +53,7 @@ class FittedTable(TableRenderer):
         if self._vertical is not None:
             self._vertical.rows(page)
             return
-        if self._sample is not None:
+        if self._is_sampling:
             self._pages.append(page)
         for types, column in zip(self._types, zip(*page, strict=True), strict=False):  # an empty page has no columns
             types.update(map(type, column))
@@ -57,7 +65,14 @@ class FittedTable(TableRenderer):
         if self._vertical is not None:  # finishing the table may have chosen this form just now
             self._vertical.finish()
 
-    def _release(self, sample: Sequence[Row]) -> None:
+    def _add_to_sample(self, rows: Sequence[Row]) -> None:
+        self._first_rows += rows  # they can be broken into lines only when the widths are known
+
+    def _has_sampled_enough(self, seconds: float) -> bool:
+        return len(self._first_rows) >= _FIRST_ROWS or seconds >= _FIRST_SECONDS
+
+    def _release(self) -> None:
+        sample, self._first_rows = self._first_rows, []
         pages, self._pages = self._pages, []
         self._measure_lines(sample)
         if sample and not self._fits(self._least_widths()):
@@ -66,7 +81,7 @@ class FittedTable(TableRenderer):
             for page in pages:
                 self._vertical.rows(page)
             return
-        self._widths = self._needed
+        self._widths = self._fit_to_screen(self._needed)
         self._lay_out()
         self._write(self._head() + self._wrapped_rows(sample))
 
@@ -74,7 +89,7 @@ class FittedTable(TableRenderer):
         needed, widths = self._needed, self._widths
         self._measure_lines(rows)
         if self._needed != needed:
-            self._widths = self._needed
+            self._widths = self._fit_to_screen(self._needed)
             self._lay_out()
         if self._widths != widths:
             self._write(self._rule())
@@ -105,6 +120,11 @@ class FittedTable(TableRenderer):
             least.append(min(abs(needed), width))
         return least
 
+    @property
+    def _borders(self) -> int:
+        """The width that a line takes besides its cells: the frame and the separators, without the line end."""
+        return len(self._start + self._separator * (len(self._names) - 1) + self._end) - 1
+
     def _fits(self, widths: Sequence[int]) -> bool:
         return sum(widths) + self._borders <= self._screen
 
@@ -112,7 +132,7 @@ class FittedTable(TableRenderer):
         """Share the screen: the narrowest column that needs more room gets it first."""
         shares = self._least_widths()
         if not self._fits(shares):  # because of late rows, when it is too late for the vertical form
-            return super()._fit_to_screen(widths)
+            shares = [min(share, _LEAST_WIDTH) for share in shares]
         for _ in range(self._screen - self._borders - sum(shares)):
             cramped = [place for place, share in enumerate(shares) if share < abs(widths[place])]
             if not cramped:
@@ -125,8 +145,6 @@ class FittedTable(TableRenderer):
     def _wrapped_rows(self, rows: Sequence[Row]) -> str:
         rows, ends = self._break_into_lines(rows)
         self._ruled = self._ruled or not all(ends)
-        if not self._ruled:
-            self._rule_due = True  # in case that later rows have several lines
         return self._lines(rows, ends)
 
     def _must_break(self, rows: Sequence[Row]) -> bool:
@@ -140,9 +158,6 @@ class FittedTable(TableRenderer):
             [piece for line in lines(cell, 0, word_wrap=False) for piece in wrapped(line, abs(width), self._width)]
             for cell, width in zip(row, self._widths, strict=True)
         ]
-
-    def _line(self, row: Row) -> str:
-        return self._start + self._separator.join(map(self._pad, row, self._widths)) + self._end
 
     def _head(self) -> str:
         heading, _ = self._break_into_lines([self._names])

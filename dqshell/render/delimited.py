@@ -80,7 +80,7 @@ class Csv(List):
     character or the separator. NULL is never quoted, but the text \\N is, which means NULL to others."""
 
     _format = "csv"
-    _shortens_blobs = False
+    _has_blob_literals = False
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
@@ -171,7 +171,7 @@ class Tsv(List):
     _format = "tsv"
     _nul = ""
     _null = "\\N"
-    _shortens_blobs = False
+    _has_blob_literals = False
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
@@ -216,7 +216,7 @@ _ENTITIES = (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ('"', "&quot;"), ("'"
 class Html(Renderer):
     """html: only <TR> and <TD>, without the surrounding table."""
 
-    _shortens_blobs = False
+    _has_blob_literals = False
 
     def _prepare(self) -> None:
         cells = "".join("<TD>%s</TD>\n" for _ in self._names)

@@ -26,7 +26,7 @@ class Quote(List):
     _format = ""
     _null = "NULL"
     keeps_nul = True
-    _shortens_blobs = False
+    _has_blob_literals = False
     keeps_line_breaks = True  # otherwise a text that has some becomes an expression on one line
     _integers = Renderer._integers  # whatever the settings for spreadsheets, as SQL reads any integer
 

@@ -36,8 +36,9 @@ class Renderer:
     is_reusable = False
     # Whether cells must be sanitized for a terminal.
     _sanitizes = True
-    # Whether a terminal shows only the beginning of a blob.
-    _shortens_blobs = True
+    # Whether a terminal shows a blob as x'00ff', and how many of its bytes; None for all.
+    _has_blob_literals = True
+    _blob_shown: int | None = 32
     # Text before the first row, between two rows, and after the last one.
     _first = _between = _last = ""
     # The text of a row with %s for each cell, unless the format has its own `_page`.
@@ -109,7 +110,7 @@ class Renderer:
         settings = self._settings
         if not (settings.for_terminal and self._sanitizes):
             return page
-        return safe_rows(page, self._shortens_blobs and not (settings.blobs or settings.quote))
+        return safe_rows(page, self._has_blob_literals and not (settings.blobs or settings.quote), self._blob_shown)
 
     def _prepare(self) -> None:
         """Called when the column names are known."""

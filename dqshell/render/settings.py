@@ -63,7 +63,7 @@ class Settings:
         self.quote = False  # the cells are SQL literals
         self.exact_widths = False  # columns are as wide as all cells need, not only those of the first rows
         self.numbers_right = False  # columns that have only numbers are aligned to the right
-        self.max_width: int | None = None  # in cells: wide columns are cut until the table fits; None: never
+        self.max_width: int | None = None  # the cells of the screen, into which the mode auto fits a result
         self.cell_width: Callable[[str], int] = cell_width  # the cells that a text takes on a terminal
         # For values that readers may misunderstand:
         self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see values.blob_text)
@@ -86,6 +86,11 @@ class Settings:
     def headers(self, shown: bool) -> None:
         self._headers = shown
         self._headers_chosen = True
+
+    @property
+    def is_table(self) -> bool:
+        """Whether the mode aligns columns, so that its lines must not be folded. auto fits the screen by itself."""
+        return self.mode != "auto" and (self.mode in _TABLES or self.mode in TABULATE_MODES)
 
     def set_mode(self, name: str, table: str = "table", options: Mapping[str, Any] = {}) -> None:
         """Change the mode, and the settings that depend on it, as `.mode` does in sqlite3.

@@ -1,8 +1,8 @@
 """Lay out rows side by side as sqlite3 does, but streaming: column, table, box and markdown.
 
-The first rows determine the widths: 1,000 of them, or those that arrive within 100 ms. A result that ends before that
-looks exactly like in sqlite3. A later cell that is wider than its column is written in full and moves the cells after
-it, but it is cut if the row would not fit the screen. No rules are drawn around later rows with several lines.
+No value is cut, however narrow the screen is. The rows of the first second, up to SAMPLE_BYTES, determine the widths. A
+result that ends before that looks exactly like in sqlite3. If later rows need more room, a terminal gets a new table.
+Programs expect only one heading, so for them a wider cell moves the cells after it.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import marshal
 import re
 from collections.abc import Callable, Sequence
+from io import BytesIO
 from time import monotonic
 from typing import IO
 
@@ -21,11 +22,10 @@ from .values import are_numbers, is_narrow, markdown_cell
 
 Row = Sequence[str]
 
-SAMPLE_ROWS = 1000
-SAMPLE_SECONDS = 0.1
+SAMPLE_BYTES = 4 << 20
+SAMPLE_SECONDS = 1.0
 
-# The least width to which a column is reduced to fit the screen.
-_LEAST_WIDTH = 4
+_AT_ONCE = 1 << 20  # characters in one write; a single huge cell makes every line huge
 
 _CONTROLS = re.compile("[\x00-\x1f]")
 
@@ -35,59 +35,44 @@ class ColumnRenderer(Renderer):
 
     `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
 
-    Rows take one of three ways:
-
-        sampled    `_sample` is a list: they wait there, until `_release` chooses the widths and writes them
-        streamed   `_sample` is None: they are written at once, in those widths
-        spooled    with exact widths, all of them are measured and wait in `_spool`, until `finish`
+    At first, rows are measured and wait in `_sample`, until `_release` writes them. Later ones are written at once.
+    With exact widths, the sample is a temporary file, and takes all rows.
     """
 
     _nul = ""  # a cell ends at its first NUL
+    _blob_shown: int | None = None
     _start, _separator, _end = "", "  ", "\n"
 
     def __init__(self, settings: Settings, write: Write, clock: Callable[[], float] = monotonic) -> None:
         super().__init__(settings, write)
         self._clock = clock
         self._width = settings.cell_width
-        self._since = 0.0  # time of the sample's first row
-        self._sample: list[Row] | None = []  # None after the widths were chosen
+        self._since: float | None = None  # time of the sample's first row
+        self._sample: IO[bytes] = BytesIO()
+        self._is_sampling = True
         self._kinds: list[set[type]] = []  # of the values in each column, if numbers are aligned to the right
         self._ruled = False  # whether rules separate the rows, because some have several lines
         self._rule_due = False  # whether the last line that was written ended a row
-        self._spool: IO[bytes] | None = None  # stores all rows if exact widths are wanted
 
     def rows(self, page: Page) -> None:
-        if self._settings.numbers_right and self._sample is not None and page:
+        if self._settings.numbers_right and self._is_sampling and page:
             self._kinds = self._kinds or [set() for _ in self._names]
             for kinds, column in zip(self._kinds, zip(*page, strict=True), strict=True):
                 kinds.update(map(type, column))
         rows: Sequence[Row] = list(zip(*self._cells(self._safe(page)), strict=True))
-        if self._settings.exact_widths:
-            self._add_to_spool(rows)
-            return
-        sample = self._sample
-        if sample is not None:
-            if not sample:
+        if rows and self._is_sampling:
+            if self._since is None:
                 self._since = self._clock()
-            room = SAMPLE_ROWS - len(sample)
-            sample.extend(rows[:room])
-            if len(sample) == SAMPLE_ROWS or (sample and self._clock() - self._since >= SAMPLE_SECONDS):
-                self._release(sample)
-            rows = rows[room:]
-        if rows and self._sample is None:
+            self._add_to_sample(rows)
+        elif rows:
             self._stream(rows)
-
-    @property
-    def _borders(self) -> int:
-        """The width that a line takes besides its cells: the frame and the separators, without the line end."""
-        return len(self._start + self._separator * (len(self._names) - 1) + self._end) - 1
+        if self._is_sampling and self._since is not None and self._has_sampled_enough(self._clock() - self._since):
+            self._release()
 
     def finish(self) -> None:
-        if self._spool is not None:
-            self._release_spool(self._spool)
-        elif self._sample or (self._sample is not None and self._settings.lossless):
-            self._release(self._sample)
-        if self._sample is None and (tail := self._tail()):
+        if self._is_sampling and (self._since is not None or self._settings.lossless):
+            self._release()
+        if not self._is_sampling and (tail := self._tail()):
             self._write(tail)
 
     def _prepare(self) -> None:
@@ -106,34 +91,46 @@ class ColumnRenderer(Renderer):
         self._widths = self._widths_for([self._heading, *rows])
         return rows, ends
 
-    def _release(self, sample: Sequence[Row]) -> None:
-        """Choose the widths, and write the sample."""
-        rows, ends = self._measure(sample)
+    def _add_to_sample(self, rows: Sequence[Row]) -> None:
+        if self._settings.exact_widths and not self._sample.tell():
+            from tempfile import TemporaryFile
+
+            self._sample = TemporaryFile()  # noqa: SIM115  # it disappears with this object
+        marshal.dump(self._measure(rows), self._sample)  # type: ignore[arg-type]  # lists of tuples
+
+    def _has_sampled_enough(self, seconds: float) -> bool:
+        if self._settings.exact_widths:
+            return False
+        return self._sample.tell() >= SAMPLE_BYTES or seconds >= SAMPLE_SECONDS
+
+    def _release(self) -> None:
+        """Fix the widths, and write the sample."""
+        self._widths = self._widths_for([self._heading])  # there may be no rows
         self._lay_out()
-        self._write(self._head() + self._lines(rows, ends))
+        self._write(self._head())
+        with self._sample as sample:
+            size = sample.tell()
+            sample.seek(0)
+            while sample.tell() < size:
+                self._write_lines(*marshal.load(sample))
 
     def _stream(self, rows: Sequence[Row]) -> None:
         """Write rows that came after the sample."""
-        self._write(self._lines(*self._break_into_lines(rows)))
-
-    def _add_to_spool(self, rows: Sequence[Row]) -> None:
-        """Measure these rows, and store them until the end."""
-        if not rows:
+        if not self._settings.for_terminal:
+            self._write_lines(*self._break_into_lines(rows))
             return
-        if self._spool is None:
-            from tempfile import TemporaryFile
+        widths, tail = self._widths, self._tail()
+        rows, ends = self._measure(rows)
+        if self._widths != widths:
+            self._lay_out()
+            self._write(f"{tail}\n{self._head()}")
+            self._rule_due = False
+        self._write_lines(rows, ends)
 
-            self._spool = TemporaryFile()  # noqa: SIM115  # it disappears with this object
-        marshal.dump(self._measure(rows), self._spool)  # type: ignore[arg-type]  # lists of tuples
-
-    def _release_spool(self, spool: IO[bytes]) -> None:
-        self._lay_out()
-        self._write(self._head())
-        size = spool.tell()
-        spool.seek(0)
-        with spool:
-            while spool.tell() < size:
-                self._write(self._lines(*marshal.load(spool)))
+    def _write_lines(self, rows: Sequence[Row], ends: list[bool]) -> None:
+        count = _AT_ONCE // (sum(map(abs, self._widths)) + 1) + 1
+        for start in range(0, len(rows), count):
+            self._write(self._lines(rows[start : start + count], ends[start : start + count]))
 
     def _widths_for(self, rows: Sequence[Row]) -> list[int]:
         """The column widths needed for all rows so far, including these; negative for right-aligned columns."""
@@ -143,22 +140,9 @@ class ColumnRenderer(Renderer):
             for width, column in zip(self._widths, zip(*rows, strict=True), strict=True)
         ]
 
-    def _fit_to_screen(self, widths: list[int]) -> list[int]:
-        """Reduce the largest widths until all fit the screen, or until none can be reduced any further."""
-        if self._settings.max_width is None:
-            return widths
-        available = self._settings.max_width - self._borders
-        limit = max(map(abs, widths))
-        if sum(map(abs, widths)) > available:
-            limit = min(limit, max(available, _LEAST_WIDTH))
-        while limit > _LEAST_WIDTH and sum([min(abs(width), limit) for width in widths]) > available:
-            limit -= 1
-        return [max(min(width, limit), -limit) for width in widths]
-
     def _lay_out(self) -> None:
         """End the sampling: fix the widths, and make the template for a line."""
-        self._sample = None
-        self._widths = self._fit_to_screen(self._widths)
+        self._is_sampling = False
         for place, kinds in enumerate(self._kinds):
             if are_numbers(kinds):
                 self._widths[place] = -abs(self._widths[place])
@@ -204,6 +188,8 @@ class ColumnRenderer(Renderer):
                 if self._rule_due:
                     texts[place] = rule + texts[place]
                 self._rule_due = end
+        else:
+            self._rule_due = True  # in case that later rows have several lines
         return "".join(texts)
 
     def _format_lines(self, rows: Sequence[Row]) -> list[str]:
@@ -211,32 +197,16 @@ class ColumnRenderer(Renderer):
         text = "".join(map("".join, rows))
         if not is_narrow(text):  # the template pads by characters, not by cells of the screen
             return [self._line(row) for row in rows]
-        texts = list(map(self._template.__mod__, map(tuple, rows)))
-        max_width = self._settings.max_width
-        if max_width is None:
-            return texts
-        return [line if len(line) - 1 <= max_width else self._line(row) for line, row in zip(texts, rows, strict=True)]
+        return list(map(self._template.__mod__, map(tuple, rows)))
 
     def _line(self, row: Row) -> str:
-        """One line. Wider cells get more than their column, as far as the screen has room."""
-        widths = self._fit_to_screen(self._widths_for([row]))
-        return self._start + self._separator.join(map(self._pad, row, widths)) + self._end
+        return self._start + self._separator.join(map(self._pad, row, self._widths)) + self._end
 
     def _pad(self, cell: str, width: int) -> str:
         missing = abs(width) - self._width(cell)
-        if missing < 0 and self._settings.max_width is not None:
-            cell = self._cut(cell, abs(width))
-            missing = abs(width) - self._width(cell)
         if width < 0:
             return " " * missing + cell
         return cell + " " * missing
-
-    def _cut(self, text: str, width: int) -> str:
-        """The beginning of a text that is too wide, followed by an ellipsis."""
-        while text and self._width(text) > width - 1:
-            # No more than so many characters can fit. Some take two cells, so after that they go one by one.
-            text = text[: max(width - 1, 0)] if len(text) >= width else text[:-1]
-        return text + "…"
 
     def _head(self) -> str:
         if not self._settings.headers:
@@ -278,10 +248,7 @@ class TableRenderer(ColumnRenderer):
         return self._horizontal_line(self._top) + self._start + names + self._end + self._horizontal_line(self._middle)
 
     def _centre(self, cell: str, width: int) -> str:
-        width = abs(width)
-        if self._width(cell) > width:
-            cell = self._cut(cell, width)
-        missing = width - self._width(cell)
+        missing = abs(width) - self._width(cell)
         return " " * (missing // 2) + cell + " " * (missing - missing // 2)
 
     def _horizontal_line(self, signs: str) -> str:
@@ -308,7 +275,7 @@ class BoxRenderer(TableRenderer):
 class MarkdownRenderer(TableRenderer):
     """markdown: a GitHub Markdown table, in which each row takes exactly one line."""
 
-    _shortens_blobs = False
+    _has_blob_literals = False
     _top, _middle, _bottom = "", "|-||", ""
 
     def _prepare(self) -> None:

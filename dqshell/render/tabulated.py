@@ -21,6 +21,8 @@ MOST_CHARACTERS = 4_000_000
 class Tabulated(Renderer):
     """Collects the whole result. Columns of numbers are right-aligned; texts are never treated as numbers."""
 
+    _blob_shown = None
+
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._rows: list[tuple[str, ...]] = []

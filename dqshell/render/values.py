@@ -110,9 +110,6 @@ INVISIBLE = (
 # What could control a terminal, change the order of what it shows, or hide in it. Surrogates stand for invalid UTF-8.
 _UNSAFE = f"[\x00-\x1f{INVISIBLE}\ud800-\udfff]"
 
-# How many bytes of a blob are shown, if the format has no notation for blobs.
-_BLOB_SHOWN = 32
-
 
 def sanitize(text: str, keep: str = "", escape: Callable[[str], str] | None = None) -> str:
     """Replace unsafe characters, except those in `keep`, by a visible form.
@@ -148,16 +145,16 @@ def json_escape(char: str) -> str:
     return "".join(f"\\u{unit}" for unit in units)
 
 
-def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool) -> list[tuple[Value, ...]]:
-    """The rows with safe texts, which keep line breaks and tabs, and with blobs in hex."""
+def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool, shown: int | None) -> list[tuple[Value, ...]]:
+    """The rows with safe texts, which keep line breaks and tabs, and with `shown` bytes of each blob in hex."""
 
     def safe(cell: Value) -> Value:
         if type(cell) is str:
             return cell if cell.isprintable() else sanitize(cell.replace("\r\n", "\n"), keep="\n\t")
         if not replace_blobs or type(cell) is not bytes:
             return cell
-        if len(cell) > _BLOB_SHOWN:
-            return f"x'{cell[:_BLOB_SHOWN].hex()}…' ({len(cell)} bytes)"
+        if shown is not None and len(cell) > shown:
+            return f"x'{cell[:shown].hex()}…' ({len(cell)} bytes)"
         return f"x'{cell.hex()}'"
 
     return [tuple(map(safe, row)) for row in page]

@@ -8,6 +8,7 @@ import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ..config.schema import FLAG
 from ..errors import Error
 from ..output.console import Console, SeenEnough, safe
 from ..output.recent import RecentStatement
@@ -18,6 +19,7 @@ from .pager import Pager
 
 if TYPE_CHECKING:
     from ..cluster.node import View
+    from ..render.renderer import Renderer
 
 
 # Modes for people. Output in other modes is often copied, or read by programs.
@@ -46,6 +48,7 @@ class PromptConsole(Console):
         self.news: list[str] = []
         self.changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._pager: Pager | None = None  # for the current result
+        self._shows_table = False  # whether that result is a table
         self._elsewhere = ""  # what a statement did, if its result is not on the screen
         self._warnings: list[str] = []  # those that wait for the end of the current result
 
@@ -61,13 +64,18 @@ class PromptConsole(Console):
         while self.news:
             self.say(self.news.pop(0))
 
+    def renderer(self, fits: bool = True) -> Renderer:
+        self._shows_table = self.settings.is_table
+        return super().renderer(fits)
+
     def write(self, text: str) -> None:
-        if self._pager is None and self.on_terminal and self.environment.interactive:
+        if self._pager is None and self.on_terminal and self.environment.interactive and not self.is_watching:
             command = self._pager_command()
             if command:
                 self._pager = Pager(self.environment, command)
         if self._pager is not None:
             self.progress("")
+            self._pager.has_table = self._shows_table
             self._pager.write(text)
         else:
             super().write(text)
@@ -75,11 +83,14 @@ class PromptConsole(Console):
     def _pager_command(self) -> str:
         """The pager to use; "" for none."""
         chosen = self.preferences["pager"]
-        if chosen is not None:
-            return str(chosen).strip()
-        if self.environment.is_dumb:
-            return ""
-        return Pager.USUAL
+        if chosen is None:
+            return "" if self.environment.is_dumb else Pager.USUAL
+        command = str(chosen).strip()
+        try:
+            is_on = FLAG.parse(command.removesuffix(";"))
+        except ValueError:
+            return command
+        return self.environment.variables.get("PAGER", Pager.USUAL) if is_on else ""
 
     def pass_on(self) -> None:
         if self._pager is not None:
@@ -88,6 +99,7 @@ class PromptConsole(Console):
             super().pass_on()
 
     def done(self) -> None:
+        self._shows_table = False
         try:
             self._finish_page()
         finally:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from ..errors import Cancelled
 from ..output.console import SeenEnough
 from ..output.output_file import start_command
+from ..render.values import cell_width
 from ..system.environment import Environment, Writer
 from ..system.interrupts import wait_for_end
 
@@ -18,7 +19,9 @@ if TYPE_CHECKING:
 class Pager:
     """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
 
-    If that cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
+    So does a table that is wider than the screen, to be scrolled sideways. Other long lines are folded.
+
+    If the pager cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
 
         held      there is no `_process` yet. If the output ends now, `finish` writes it to the screen
         paged     it goes to `_input`. The beginning is also kept in `_sent`, because the shell tells only by its exit
@@ -38,6 +41,8 @@ class Pager:
         self._held: list[str] = []  # the output while it is short
         self._begun = 0.0  # time of its first text
         self._lines = 0
+        self._has_long_lines = False
+        self.has_table = False
         self._process: Popen[bytes] | None = None
         self._input: Writer | None = None  # of the process
         self._sent = ""  # the first texts sent there, in case it does not read them
@@ -64,11 +69,10 @@ class Pager:
         self._held.append(text)
         width, height = self._environment.size
         # The further lines of the screen that long lines take.
-        folded = sum([(len(line) - 1) // width for line in text.split("\n") if line])
-        if folded and self._command == self.USUAL:
-            self._command = self._WRAPPING
+        folded = sum([max(cell_width(line) - 1, 0) // width for line in text.split("\n")])
+        self._has_long_lines = self._has_long_lines or folded > 0
         self._lines += text.count("\n") + folded
-        if self._lines >= height - 1:
+        if self._lines >= height - 1 or (folded and self.has_table):
             self._start()
 
     def flush(self) -> None:
@@ -79,6 +83,10 @@ class Pager:
     def _start(self) -> None:
         self._environment.stdout.flush()
         variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
+        if self.has_table:
+            variables["LESS"] = f"-S {variables.get('LESS', '')}"  # for PAGER=less; the user's own options win
+        elif self._has_long_lines and self._command == self.USUAL:
+            self._command = self._WRAPPING
         self._process, self._input = start_command(self._command, variables, self._environment.is_pressed)
         held, self._held = self._held, []
         self._send(self._input, "".join(held))

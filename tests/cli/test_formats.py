@@ -123,7 +123,7 @@ def test_long_results_look_as_in_sqlite3_too(mode: str, servers: str, database: 
     done = within("-s", servers, database, stdin=script)
     assert (done.code, done.stderr) == (0, "")
     ours, theirs = done.bytes, sqlite3(tmp_path / "t.db", script)
-    if mode == "box":  # widths are those of the first 1,000 rows
+    if mode == "box":  # widths are those of the first rows
         ours, theirs = ours[:20_000], theirs[:20_000]
     assert ours == theirs
 

@@ -110,7 +110,7 @@ def case(
 
 @pytest.fixture(autouse=True, scope="module")
 def _no_hurry() -> Iterator[None]:
-    """However slow the machine is, tables wait for their first 1,000 rows."""
+    """However slow the machine is, tables wait for all their rows."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(table, "SAMPLE_SECONDS", inf)
         yield

@@ -25,7 +25,7 @@ NAMES = ["i", "r", "t", "n", "b", "é"]
 
 @pytest.fixture(autouse=True)
 def _no_hurry(monkeypatch: pytest.MonkeyPatch) -> None:
-    """However slow the machine is, tables wait for their first 1,000 rows."""
+    """However slow the machine is, tables wait for all their rows."""
     monkeypatch.setattr("dqshell.render.table.SAMPLE_SECONDS", inf)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.errors import Cancelled
 from dqshell.render.settings import Settings
-from dqshell.render.table import SAMPLE_ROWS, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
+from dqshell.render.table import SAMPLE_BYTES, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
 from tests.interrupt import Interrupt
 from tests.memory import console
 
@@ -52,12 +52,12 @@ def test_a_short_result_waits_for_its_end_and_fits_exactly() -> None:
     )
 
 
-def test_the_first_rows_appear_after_a_tenth_of_a_second() -> None:
+def test_the_first_rows_appear_after_a_second() -> None:
     screen = Screen(ColumnRenderer, ["a"])
     assert screen.rows((1,)) == ""
-    screen.now = 0.099
+    screen.now = 0.99
     assert screen.rows((2,)) == ""
-    screen.now = 0.1
+    screen.now = 1.0
     assert screen.rows() == "a\n-\n1\n2\n"
     assert screen.rows((3,)) == "3\n"
     assert screen.finish() == ""
@@ -71,23 +71,11 @@ def test_waiting_for_the_first_row_does_not_count() -> None:
     assert screen.finish() == "a\n-\n1\n"
 
 
-def test_the_sample_is_a_thousand_rows_wherever_the_pages_end() -> None:
-    rows = [("x" * (10 if number == SAMPLE_ROWS else 3),) for number in range(SAMPLE_ROWS + 1)]
-    outputs = []
-    for size in (1, 7, 999, 5000):
-        screen = Screen(TableRenderer, ["a"])
-        text = "".join(screen.rows(*rows[start : start + size]) for start in range(0, len(rows), size))
-        outputs.append(text + screen.finish())
-    assert len(set(outputs)) == 1
-    assert outputs[0].splitlines()[-3:] == ["| xxx |", "| xxxxxxxxxx |", "+-----+"]
-
-
 def test_memory_stays_flat() -> None:
     screen = Screen(BoxRenderer, ["a"])
-    for _ in range(SAMPLE_ROWS // 100):
-        screen.rows(*[("x",)] * 100)
-    text = screen.rows(*[("x",)] * 100)
-    assert text == "│ x │\n" * 100
+    screen.rows(*[(f"{number:01024}",) for number in range(SAMPLE_BYTES // 1024)])
+    assert max(map(len, screen.written)) < SAMPLE_BYTES / 2
+    assert screen.rows(("x",)) == f"│ {'x':1024} │\n"
 
 
 def test_a_later_cell_that_is_wider_is_not_cut() -> None:
@@ -135,25 +123,22 @@ def test_wide_characters_line_up_when_asked_for() -> None:
 
 
 @pytest.mark.parametrize("kind", [ColumnRenderer, TableRenderer, BoxRenderer, MarkdownRenderer])
-@pytest.mark.parametrize("width", [30, 60, 61, 300])
-def test_a_table_is_cut_to_the_width_of_the_screen(kind: type[ColumnRenderer], width: int) -> None:
-    screen = Screen(kind, ["id", "a very long name of a column", "text"], max_width=width, cell_width=cells)
-    screen.rows((1, "x" * 100, "日本" * 30), (2, "short", None))
-    text = screen.finish()
-    longest = max(map(cells, text.splitlines()))
-    assert longest <= width
-    assert longest > width - 4 or width == 300
-    assert ("…" in text) == (width < 300)
-    later = screen.rows((3, "y" * 300, "z" * 300))
-    assert later
-    assert max(map(cells, later.splitlines())) <= width
+@pytest.mark.parametrize("for_terminal", [False, True])
+def test_a_wide_row_after_thousands_is_whole_and_aligned(kind: type[ColumnRenderer], for_terminal: bool) -> None:
+    screen = Screen(kind, ["id", "text"], max_width=30, for_terminal=for_terminal)
+    text = screen.rows(*[(1, "x")] * 3000) + screen.rows((2**62, "日本" * 30)) + screen.finish()
+    assert len(set(map(cells, text.splitlines()))) == 1
+    assert str(2**62) in text
+    assert "日本" * 30 in text
 
 
-def test_a_later_cell_is_not_cut_where_the_screen_has_room_for_it() -> None:
-    screen = Screen(TableRenderer, ["id", "x"], max_width=30, cell_width=cells)
-    screen.rows(*[(1, 2)] * SAMPLE_ROWS)
-    assert screen.rows((12000, "日本")) == "| 12000 | 日本 |\n"
-    assert screen.rows((1, "y" * 30)) == f"| 1  | {'y' * 20}… |\n"
+def test_a_terminal_gets_a_new_table_for_wider_rows_after_the_sample() -> None:
+    screen = Screen(TableRenderer, ["a"], for_terminal=True)
+    screen.rows((1,))
+    screen.now = 1.0
+    screen.rows()
+    assert screen.rows((123,)) == "+---+\n\n+-----+\n|  a  |\n+-----+\n| 123 |\n"
+    assert screen.rows((4,)) + screen.finish() == "| 4   |\n+-----+\n"
 
 
 def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
@@ -164,7 +149,9 @@ def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
         return cells(text)
 
     screen = Screen(TableRenderer, ["id", "x"], max_width=30, cell_width=width)
-    screen.rows(*[(1, "x")] * SAMPLE_ROWS)
+    screen.rows((1, "x"))
+    screen.now = 1.0
+    screen.rows()
     measured.clear()
     assert screen.rows((12000, "y"), (1, "yy")) == "| 12000 | y |\n| 1  | yy |\n"
     assert not measured
@@ -176,12 +163,6 @@ def test_a_cell_of_megabytes_is_broken_into_lines() -> None:
     screen = Screen(TableRenderer, ["a"], wrap=60)
     screen.rows(("x" * 3_000_000,))
     assert screen.finish().count("x" * 60) == 50_000
-
-
-def test_no_column_is_cut_to_nothing() -> None:
-    screen = Screen(TableRenderer, ["abcdefgh"] * 10, max_width=20)
-    screen.rows(("abcdefgh",) * 10)
-    assert "| abc… | abc… |" in screen.finish()
 
 
 def test_an_interrupt_ends_the_rows_that_have_waited_for_exact_widths() -> None:
@@ -198,7 +179,7 @@ def test_an_interrupt_ends_the_rows_that_have_waited_for_exact_widths() -> None:
 def test_exact_widths_wait_for_the_last_row() -> None:
     screen = Screen(TableRenderer, ["id", "name"], exact_widths=True)
     for number in range(3):
-        assert screen.rows(*[(number, "x" * number)] * SAMPLE_ROWS) == ""
+        assert screen.rows(*[(number, "x" * number)] * 1000) == ""
     screen.now = 60.0
     assert screen.rows((1000000, "wide enough")) == ""
     lines = screen.finish().splitlines()
@@ -209,7 +190,7 @@ def test_exact_widths_wait_for_the_last_row() -> None:
         "| 0       |             |",
     ]
     assert lines[-2:] == ["| 1000000 | wide enough |", "+---------+-------------+"]
-    assert len(lines) == 3 * SAMPLE_ROWS + 5
+    assert len(lines) == 3000 + 5
 
 
 @pytest.mark.parametrize("kind", [ColumnRenderer, TableRenderer, BoxRenderer, MarkdownRenderer])

@@ -155,7 +155,7 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
     Examples:
       .set
       .set confirm off
-      .set pager ''
+      .set pager off
       .set keys vi
       .set prompt '{database}{state}> '
       .set exactly_once on
@@ -260,6 +260,7 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
         pause = 0.0  # refused below
     if not 0.1 <= pause <= 1e6:
         raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
+    shell.console.is_watching = True
     try:
         while True:
             shell.console.line(strftime("-- %H:%M:%S"))
@@ -279,3 +280,5 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
     except Cancelled:
         shell.failures.interrupted = True
         shell.console.say("")  # the terminal shows ^C
+    finally:
+        shell.console.is_watching = False
