@@ -16,6 +16,7 @@ from dqshell.driver.routing.link import Link
 from dqshell.driver.routing.network import Network
 from dqshell.driver.routing.reply import ReplyTimeout
 from dqshell.driver.sessions.session import Session
+from dqshell.render.table import SAMPLE_SECONDS
 from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, MANY, Running, command, surroundings
 from tests.driver.nodes import wait_until
@@ -68,10 +69,10 @@ def test_a_silence_is_heard_of_after_50_ms_and_then_left_alone() -> None:
     while silent < 4.99:
         waits.append(reply_timeout(silent))
         silent += waits[-1]
-    assert waits[:3] == [0.05] * 3
-    assert len(waits) == 4
+    assert set(waits[:-1]) == {0.05}
+    assert SAMPLE_SECONDS < sum(waits[:-1]) < 1.5
     assert silent == pytest.approx(5.0)
-    assert heard.pauses == 3
+    assert heard.pauses == len(waits) - 1
 
 
 def test_a_short_limit_for_every_step_still_holds() -> None:

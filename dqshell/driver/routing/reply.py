@@ -16,7 +16,8 @@ from .network import Listener
 
 _log = Logger(__name__)
 
-_PAUSE = 0.05  # seconds of silence; the listener is told after each of the first three
+_PAUSE = 0.05  # seconds of silence; the listener is told after each of the first ones
+_PAUSES = 22  # a little longer than a table holds its first rows back
 _LONG = 10.0  # seconds of silence after which the listener is told that the node is stuck
 _LOOK_AGAIN = 1.0  # seconds between two checks of the other nodes
 _GAP = 0.1  # seconds between two pieces of an answer; then the leadership may have moved in the meantime
@@ -91,12 +92,12 @@ class ReplyTimeout:
     def _next_wait(self, silent: float) -> float:
         """The seconds until something is to be done about this silence. Raises NoAnswer."""
         step = self._link.limits.step
+        if silent:
+            self._listener.pausing()  # so that the rows so far are shown
         if silent >= step:
             self._look_around(silent)
             return min(step, _LOOK_AGAIN)
-        if silent:
-            self._listener.pausing()  # so that the rows so far are shown
-        if silent < 2.5 * _PAUSE:
+        if silent < _PAUSES * _PAUSE:
             return min(step - silent, _PAUSE)
         return step - silent
 
