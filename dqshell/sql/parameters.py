@@ -12,6 +12,7 @@ from math import isinf
 from ..driver import Session, Value
 from ..errors import InterfaceError, NoValue, ProgrammingError
 from ..render.values import real_text
+from ..sqltext.masking import VALUE_COLUMN
 from ..sqltext.parameters import parameter_names
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import text_literal
@@ -52,7 +53,7 @@ class Parameters:
         if not known:
             try:
                 # The newline ends a comment, which would swallow the parenthesis.
-                rows = session.run(f"SELECT ({text}\n)").fetchall()
+                rows = session.run(f"SELECT ({text}\n) AS {VALUE_COLUMN}").fetchall()
                 value = rows[0][0] if rows else None
             except ProgrammingError:
                 value = text

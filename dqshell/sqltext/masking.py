@@ -6,14 +6,22 @@ masked.
 
 from __future__ import annotations
 
+import re
 from fnmatch import fnmatchcase
+from itertools import islice
 
+from .patterns import NO_CODE
 from .tokens import spans
 
 TEXT = "<text>"
 _NUMBER, _BLOB, _BOOLEAN, _COMMENT = "<number>", "<blob>", "<boolean>", "<comment>"
 _QUOTED = "<quoted>"  # a name or a text
 _REST = "<rest>"
+
+# The name of the result in our queries that evaluate a user's value. Any word of such a query may be a part of it.
+VALUE_COLUMN = "dqshell_value"
+
+_MOST_TOKENS = 20_000  # each costs time and memory, while a transaction may hold the write lock
 
 # SQLite takes "word" for a text if there is no such column. After these words, it can only be a name.
 _BEFORE_A_NAME = frozenset(". AS COLUMN EXISTS FROM INDEX INTO JOIN REFERENCES TABLE TRIGGER UPDATE VIEW".split())
@@ -22,11 +30,23 @@ _NO_VALUES = frozenset("NULL VALUES CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP"
 
 
 def masked_sql(sql: str) -> str:
-    """One or more statements on one line, with placeholders for their literals and comments."""
-    found = list(spans(sql))
-    words = ["", "", "", *(text.upper() for _, text, is_comment in found if not is_comment), ""]
+    """One or more statements on one line, with placeholders for their literals and comments. Very long SQL is cut."""
+    if VALUE_COLUMN in sql:  # not as a token, because the value may open a quote or a comment
+        return "SELECT <value>"
+    remaining = spans(sql)
+    found = list(islice(remaining, _MOST_TOKENS))
+    has_open_quote = any(_is_open(run[0]) for run in re.finditer(NO_CODE, sql) if run.end() == len(sql))
+    following = next(remaining, None)
+    if following is None:
+        return _masked_tokens(found, "", has_open_quote)
+    # The last token may be one that ends a row.
+    return f"{_masked_tokens(found, ')', has_open_quote)} <{len(sql) - following[0]:,} more characters>"
+
+
+def _masked_tokens(found: list[tuple[int, str, bool]], following: str, has_open_quote: bool) -> str:
+    """Mask these `spans`, as if the token `following` came after them."""
+    words = ["", "", "", *(text.upper() for _, text, is_comment in found if not is_comment), following]
     pieces: list[str] = []
-    has_open_quote = bool(found) and _is_open(found[-1][1])
     place = 2  # of the current token in `words`
     end = 0
     is_in_rows = is_after_text = False
@@ -88,7 +108,9 @@ def _is_name(before: list[str], after: str) -> bool:
 
 
 def _takes_name_as_text(before: list[str], after: str) -> bool:
-    """Whether it is DEFAULT word, or RAISE(ABORT, word)."""
+    """Whether it is DEFAULT word, RAISE(ABORT, word), or PRAGMA key = word from a script for an encrypted file."""
+    if before[0] in ("PRAGMA", ".") and before[1] in ("KEY", "REKEY", "HEXKEY") and after in ("", ";", ")"):
+        return before[2] in ("=", "(")
     if before[-1] == "DEFAULT":
         return before[-2] != "SET"  # that is an action of a foreign key
     return before[0] == "(" and before[1] in ("ABORT", "FAIL", "ROLLBACK") and before[2] == "," and after == ")"

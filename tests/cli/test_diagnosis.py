@@ -193,6 +193,18 @@ def test_trace_values_adds_sql_parameters_and_rows(cluster: Sandbox, database: s
     assert within(*where, "--trace-values", "SELECT 1").code == 2
 
 
+def test_the_value_of_a_parameter_is_in_no_trace_and_no_log(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+    values = "sesame", "open sesame", "sesame-2.x", "[sesame]", "sesame(1)", "1) sesame (", "sesame /*", "sesame'"
+    more = "ada@sesame.org", "$sesame", "open;sesame", "sesame?"
+    script = "CREATE TABLE t(a DATETIME);\n"
+    for value in *values, *more, "SELECT coalesce(max(a), 'sesame') FROM t":
+        script += f'.parameter set :p "{value}"\nSELECT :p;\n'
+    options = "-vv", "--log", str(tmp_path / "log"), "--trace", str(tmp_path / "trace")
+    done = within("-s", cluster.addresses[0], database, *options, stdin=script)
+    assert done.stdout.splitlines() == [*values, *more, "sesame"], done.stderr[-500:]
+    assert "sesame" not in done.stderr + (tmp_path / "log").read_text() + (tmp_path / "trace").read_text()
+
+
 def test_a_full_disk_changes_neither_outcome_nor_exit_code(cluster: Sandbox, database: str) -> None:
     script = "CREATE TABLE t(a); INSERT INTO t VALUES (7); SELECT a FROM t"
     finished = within("-q", "-s", ",".join(cluster.addresses), "--trace", "/dev/full", database, script)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+import tracemalloc
 from contextlib import closing
 from random import Random
 
@@ -28,11 +29,30 @@ from dqshell.sqltext.parameters import parameter_names
         ("SELECT 'James' private'", "SELECT <text> <rest>"),
         ("SELECT $$very private$$", "SELECT <rest>"),
         ("PRAGMA journal_mode=WAL", "PRAGMA journal_mode=WAL"),
+        ("PRAGMA main.key = word", "PRAGMA main.key = <text>"),
         ("", ""),
     ],
 )
 def test_literals_are_masked_and_names_stay(sql: str, expected: str) -> None:
     assert masked_sql(sql) == expected
+
+
+def test_a_long_statement_is_cut_and_shows_no_value_at_the_cut(monkeypatch: pytest.MonkeyPatch) -> None:
+    for most in range(8, 14):
+        monkeypatch.setattr("dqshell.sqltext.masking._MOST_TOKENS", most)
+        shown = masked_sql("INSERT INTO t VALUES " + "(secret)," * 99)
+        assert shown.endswith(" more characters>")
+        assert "secret" not in shown + masked_sql("SELECT 'James' secret" + ", 1" * 99 + "'")
+
+
+def test_masking_needs_less_memory_than_a_long_statement() -> None:
+    sql = "INSERT INTO t VALUES " + "(12345678)," * 600_000
+    tracemalloc.start()
+    try:
+        masked_sql(sql)
+        assert tracemalloc.get_traced_memory()[1] < len(sql)
+    finally:
+        tracemalloc.stop()
 
 
 STATEMENTS = [

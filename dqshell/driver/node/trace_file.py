@@ -52,7 +52,7 @@ class TraceFile:
         if not self.is_open:
             return
         if not text.isprintable():
-            text = "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)
+            text = text.translate({ord(char): ascii(char)[1:-1] for char in set(text) if not char.isprintable()})
         data = f"{datetime.now().astimezone().isoformat(timespec='microseconds')} {text}\n".encode()
         try:
             while data:
