@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from ..driver import Session, Value
 from ..sqltext.quoting import quoted
+from ..sqltext.schema import MAIN_AND_TEMP, SchemaReader
 from .reading import ask
 
 _LARGE = 100_000  # rows; while an old server scans them, it answers nobody, and may lose the leadership
@@ -35,19 +36,16 @@ def explained(session: Session, sql: str, params: Sequence[Value]) -> Iterator[s
     if not rows:
         return
     for line in tree(rows):
-        size = _rows_scanned(session, line)
-        if size >= _LARGE:
-            yield f"{line}  <-- all of {size:,} rows"
+        scan = re.match(r"\W*SCAN (?:TABLE )?(\S+)$", line)  # the line is longer if the scan uses an index
+        if scan and _is_large_table(session, scan[1]):
+            yield f"{line}  <-- the table {scan[1]} has at least {_LARGE:,} rows"
         else:
             yield line
 
 
-def _rows_scanned(session: Session, line: str) -> int:
-    """A fast guess at the size of the table that a line of a plan scans; 0 if it scans none, or there is no guess."""
-    scan = re.match(r"\W*SCAN (?:TABLE )?(\S+)$", line)  # the line is longer if the scan uses an index
-    if scan is None:
-        return 0
-    rows = ask(session, f"SELECT max(rowid) FROM {quoted(scan[1])}")  # fails for an alias, a view or WITHOUT ROWID
-    if rows and isinstance(rows[0][0], int):
-        return rows[0][0]
-    return 0
+def _is_large_table(session: Session, name: str) -> bool:
+    """Whether a stored table has that many rows. To count all of them would be the very scan that we warn of."""
+    table = SchemaReader(lambda sql, params: ask(session, sql, params) or [], MAIN_AND_TEMP).find(name, "table", "view")
+    if table is None or not table.is_stored_table:
+        return False
+    return bool(ask(session, f"SELECT 1 FROM {quoted(name)} LIMIT 1 OFFSET {_LARGE - 1}"))
