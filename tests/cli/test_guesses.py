@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import shlex
+import subprocess
 
 import pytest
 
 from tests.addresses import NOBODY
-from tests.cli.program import within
+from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
+from tests.limits import LIMIT
 
 
 @pytest.fixture
@@ -98,12 +100,24 @@ def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, r
     assert meant in done.stderr.partition("Did you mean")[2]
 
 
-@pytest.mark.parametrize("stdin", ["", "-- nothing\n"])
+@pytest.mark.parametrize("stdin", ["", "\n"])
 def test_an_unknown_word_without_sql_is_an_error(run, stdin):
     done = run("quite_another", stdin)
     assert (done.code, done.first) == (2, Facts("'quite_another'", "neither a command nor a database"))
     assert run("sql quite_another", stdin).code == 0
     assert run("DB", stdin).code == 0
+
+
+def test_a_migration_without_statements_succeeds_on_a_new_database(run, cluster, tmp_path):
+    (tmp_path / "empty.sql").touch()
+    for line in "--read empty.sql", "-e '-- nothing'", "-e ''", "--transaction":
+        assert run(f"store {line}").code == 0, "this name resembles the command restore"
+    assert run("quite_another '/* nothing */'").code == 0
+    assert run("quite_another", "-- nothing\n").code == 0
+    assert run("helth", "-- nothing\n").code == 2
+    with (tmp_path / "empty.sql").open() as empty:
+        words = command("-s", cluster.addresses[0], "quite_another")
+        subprocess.run(words, stdin=empty, env=surroundings(), check=True, timeout=LIMIT)
 
 
 def test_an_unknown_word_without_sql_fails_if_no_node_answers():

@@ -105,9 +105,19 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
         interpreter.session.close()
         raise
     did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
-    if did_nothing and may_be_command:  # otherwise, a mistyped `health` in a probe would always succeed
-        _check_that_it_is_meant(call, session, is_idle=True)
+    has_script_option = any(call.values[option] for option in ("execute", "read", "transaction"))
+    if did_nothing and may_be_command and not has_script_option:  # a mistyped `health` in a probe must not succeed
+        has_script = statements or interpreter.has_read_text or _reads_file(call)
+        _check_that_it_is_meant(call, session, is_idle=not has_script)
     return code
+
+
+def _reads_file(call: Call) -> bool:
+    """Whether stdin is a file. A job without input has /dev/null there, or an empty pipe."""
+    try:
+        return os.path.isfile(call.environment.stdin.fileno())
+    except OSError:
+        return False
 
 
 def _is_server(call: Call, words: Sequence[str]) -> bool:
@@ -191,7 +201,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         elif code == ExitCode.REFUSED and data.readonly:
             output.notice(f"nothing can be changed: {data.readonly}")
         elif data.node.has_changed():
-            output.notice(f"nothing was written to {path}")
+            output.caveat(f"nothing was written to {path}")
     return code
 
 
@@ -242,7 +252,7 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
     Any other database that does not exist gets a notice at the prompt. It is an error if the run `is_idle`, because no
-    SQL came. Raises Error if such a run cannot find out.
+    script came. Raises Error if such a run cannot find out.
     """
     name = session.database
     databases = session.databases or call.known_databases()
