@@ -97,7 +97,7 @@ class SqlDump:
             raise InterfaceError(f"there is no database {database!r}", advice=self._console.no_such_database(database))
         for pattern in self._patterns:
             if not self._fetch(f"SELECT 1 FROM sqlite_schema AS o WHERE {_like(pattern)} LIMIT 1"):
-                self._console.notice(f"nothing matches {pattern!r}, so the dump does not contain it")
+                self._console.caveat(f"nothing matches {pattern!r}, so the dump does not contain it")
 
     def _parts(self) -> Iterator[_Part]:
         """Yield the dump, as far as the schema tells it."""

@@ -56,7 +56,7 @@ def export_query(session: Session, console: Console, sql: str, settings: Setting
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
-    _write_rows(WholeTexts(session, statement.sql, []), settings, write, console.notice)
+    _write_rows(WholeTexts(session, statement.sql, []), settings, write, console.caveat)
 
 
 class TableExport:
@@ -85,7 +85,7 @@ class TableExport:
             read_consistently(self._session, self._console, lambda _: [self._query], self._write, write)
 
     def _write(self, reader: Reader, write: Write) -> None:
-        _write_rows(WholeTexts(reader, self._query.sql, self._names), self._settings, write, self._console.notice)
+        _write_rows(WholeTexts(reader, self._query.sql, self._names), self._settings, write, self._console.caveat)
 
 
 def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:

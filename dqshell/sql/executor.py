@@ -19,7 +19,7 @@ from ..sqltext.statement import Statement
 from ..system.environment import OutputFailed
 from ..system.interrupts import note
 from .pipeline import Pipeline
-from .script import Item
+from .script import FAILED_DUMP, Item
 from .switches import RunOptions
 
 if TYPE_CHECKING:
@@ -119,6 +119,11 @@ class Executor:
         finally:
             self.recent.add(done, self.session.transaction)
         self._after_success(statement, done)
+        if sql == FAILED_DUMP:
+            raise Error(
+                "the dump is incomplete and ends with ROLLBACK, so nothing of it was loaded",
+                advice="Make a new dump. To load the part that this one has, replace that ROLLBACK with COMMIT.",
+            )
 
     # Before a statement is sent.
 
@@ -182,7 +187,7 @@ class Executor:
             except Error as error:
                 raise self.after_running(statement, error) from None
         if statement.pragma and not result.columns and (reason := without_effect(self.session, statement)):
-            self._console.notice(reason)
+            self._console.caveat(reason)
 
     def after_running(self, statement: Statement, error: Error) -> Error:
         """Add the statement's outcome to an error that came while its result was shown. A write has run by then."""
@@ -299,7 +304,7 @@ class Executor:
         for _ in result.pages:
             seconds = monotonic() - begun
             if self._in_script and seconds > session.limits.discard:
-                self._console.notice(f"the result did not end within {session.limits.discard:g} s; giving up {price}")
+                self._console.caveat(f"the result did not end within {session.limits.discard:g} s; giving up {price}")
                 return
             if seconds >= shown:
                 self._console.discarding(f"discarding the rest of the result: {shown} s; Ctrl-C loses {price}")
@@ -340,7 +345,7 @@ def check_reads(session: Session, console: Console) -> None:
     except Cancelled:
         pass
     if doubt:
-        console.notice(outdated(doubt))
+        console.caveat(outdated(doubt))
 
 
 def outdated(doubt: str) -> str:

@@ -121,4 +121,4 @@ class OneTransaction:
             self.run(Statement(COMMIT), ())
         elif self._session().transaction.is_open:
             self._session().run(ROLLBACK)
-            self._console.notice("the transaction was rolled back: nothing of the input was applied")
+            self._console.caveat("the transaction was rolled back: nothing of the input was applied")

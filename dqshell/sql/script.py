@@ -22,6 +22,10 @@ Item: TypeAlias = "SplitStatement | DotCommand"
 
 MAX_STATEMENT = 128 << 20  # bytes; servers have handled half of it, slowly
 
+# The last line of a dump that sqlite3 or dqshell could not complete, and the statement that we make of it.
+_ENDS_OF_FAILED_DUMPS = ("ROLLBACK; -- due to errors", "ROLLBACK; -- the dump is incomplete")
+FAILED_DUMP = "ROLLBACK /* the dump is incomplete */"
+
 _MARKS = (".", "\\", "#")
 _MARKED_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 
@@ -111,8 +115,10 @@ class Script:
         yield from self._split(text[begin:])
 
     def _split(self, text: str) -> Iterator[SplitStatement]:
-        was_begun = self._splitter.begun
+        was_begun, first_line = self._splitter.begun, self._splitter.line
         statements = self._splitter.feed(text)
+        if "ROLLBACK; --" in text:
+            _mark_failed_dumps(statements, text, first_line)
         if _UNISTR in text:
             for statement in statements:
                 statement.text = without_unistr(statement.text)
@@ -158,6 +164,14 @@ class Script:
             return []
         statement.text = without_unistr(statement.text)
         return [statement]
+
+
+def _mark_failed_dumps(statements: Sequence[SplitStatement], text: str, first_line: int) -> None:
+    """Keep what the comment after a dump's ROLLBACK says, because the splitter drops comments between statements."""
+    ends = {number for number, line in enumerate(text.split("\n"), first_line) if line.strip() in _ENDS_OF_FAILED_DUMPS}
+    for statement in statements:
+        if statement.line in ends and statement.text == "ROLLBACK":
+            statement.text = FAILED_DUMP
 
 
 def _commands(text: str, begin: int) -> Iterator[tuple[int, int]]:

@@ -18,7 +18,8 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from .definition import Definition
-from .quoting import fold, quoted, text_literal
+from .quoting import fold, quoted, text_literal, unquoted
+from .tokens import read_tokens
 
 Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
 """Runs SQL with these values for its parameters, and returns all rows."""
@@ -27,6 +28,7 @@ MAIN_AND_TEMP = ""
 """In place of a schema: both, as for a name that has no schema before it. A temporary table hides one in main."""
 
 _ROWID_NAMES = ("rowid", "_rowid_", "oid")
+_VALUE_WORDS = ("NULL", "TRUE", "FALSE", "CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP")
 _IS_STORED_TABLE = "s.type = 'table' AND s.rootpage > 0"
 # `hidden` is 1 for the hidden columns of a virtual table, and 2 or 3 for generated columns.
 _COLUMN = 'c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden > 1'
@@ -93,6 +95,15 @@ class Table(NamedTuple):
     @property
     def writable_columns(self) -> list[Column]:
         return [column for column in self.columns if not column.is_generated]
+
+    @property
+    def defaults(self) -> dict[str, str]:
+        """An expression for the default of each column that has one. SQLite ignores that of the rowid."""
+        return {
+            column.name: _default_expression(column.default)
+            for column in self.writable_columns
+            if column.default and not (column.key_position and self.is_keyed_by_rowid)
+        }
 
     @property
     def primary_key(self) -> tuple[str, ...]:
@@ -315,6 +326,14 @@ def _of_table(table: str | None) -> tuple[str, list[str]]:
     if table is None:
         return _IS_STORED_TABLE, []
     return f"{_IS_STORED_TABLE} AND s.name = ? COLLATE NOCASE", [table]
+
+
+def _default_expression(default: str) -> str:
+    """Turn what follows DEFAULT into an expression. A single name there means a text."""
+    first, *others = read_tokens(default)
+    if others or first[0] in ".0123456789" or first.upper() in _VALUE_WORDS:
+        return f"({default}\n)"  # it may end with a comment
+    return text_literal(unquoted(first))
 
 
 def _column(name: str, declared: str, is_not_null: int, default: str | None, key: int, is_generated: int) -> Column:

@@ -69,6 +69,7 @@ def test_a_table_that_is_missing_gets_its_columns_from_the_first_record(into: In
     done = into.run('id,name\r\n1,Ada\r\n2,"Grace\nH."\r\n')
     assert (done.code, done.stdout) == (0, "")
     assert "notice: the table t was created, with the columns id INTEGER, name TEXT\n" in done.stderr
+    assert "--types text" in done.stderr
     assert re.search(r"notice: 2 rows imported into t in \d+\.\d s \([\d,]+ a second\)\n$", done.stderr)
     assert into.sql("SELECT * FROM t") == "1,'Ada'\n2,char(10)\n".replace("char(10)", "'Grace\nH.'")
 

@@ -95,14 +95,14 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
 def _report_gaps(console: Console, log: Log, database: str) -> None:
     """Tell the user what is missing from the data that was read."""
     for notice in log.left_out():
-        console.notice(notice)
+        console.caveat(notice)
     if log.loss:
-        console.notice(f"lost because of damage: {log.loss.described(database)}")
+        console.caveat(f"lost because of damage: {log.loss.described(database)}")
 
 
 def _report_unknown(console: Console, node: FileNode) -> None:
     if node.unknown:
-        console.notice(f"left out: {cannot_read(node.unknown)}")
+        console.caveat(f"left out: {cannot_read(node.unknown)}")
 
 
 def _report_moment(console: Console, log: Log, database: str, index: int, is_estimated: bool) -> None:
@@ -110,7 +110,7 @@ def _report_moment(console: Console, log: Log, database: str, index: int, is_est
     when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
     console.notice(f"{database} as it was after entry {index}, written by {when}")
     if is_estimated:
-        console.notice(estimate_notice())
+        console.caveat(estimate_notice())
 
 
 def _why_unchangeable(log: Log, node: FileNode) -> str:
@@ -158,7 +158,7 @@ class Offline:
         if amendment.shrinks and not may_shrink:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
-        console.notice(f"what only other nodes have will be lost; `{inspect}` finds the newest data")
+        console.caveat(f"what only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
         backup, voters = amendment.write(log.place)
         show_steps(console, f"written: {directory}", _restart_steps(directory, voters))

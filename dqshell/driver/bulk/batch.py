@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from typing import Any
@@ -27,6 +28,10 @@ Row = Sequence[Value]
 
 
 MAX_PARAMS = 255  # all servers count up to here correctly
+
+# In a row, this stands for the default of its column. SQLite has no such keyword in VALUES, and a statement for each
+# set of columns could take a request for each row. So the statement looks for this blob, which no data can foresee.
+DEFAULT = os.urandom(16)
 
 # Errors that concern one row only.
 _ROW_ERRORS = (ProgrammingError, IntegrityError, DataError, LocalProtocolError)
@@ -64,7 +69,12 @@ class InsertStatement(BulkWork):
     """The INSERT statement for any number of rows, up to `most`."""
 
     def __init__(
-        self, session: Session, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None
+        self,
+        session: Session,
+        around: tuple[str, str],
+        width: int,
+        meanwhile: Callable[[], bool] | None,
+        defaults: Mapping[int, str],
     ) -> None:
         self.session = session
         self._meanwhile = meanwhile
@@ -75,14 +85,21 @@ class InsertStatement(BulkWork):
         # The numbers of rows that occur when a full statement is halved again and again. They are worth preparing.
         self._usual = {rows for half in range(8) for rows in (self.most >> half, -(-self.most >> half))}
         self._before, self._behind = around
-        self._row = "(" + ",".join("?" * width) + ")"
+        self._defaults = defaults
         self.is_bad = False  # whether many of the last rows were bad, so that searching by halves takes longer
         self.changed = 0  # rows changed by the last run
         self._statements: dict[int, Statement] = {}
 
     def sql(self, rows: int) -> str:
         """The statement for this many rows."""
-        return self._before + ",".join([self._row] * rows) + self._behind
+        return self._before + ",".join(map(self._row, range(rows))) + self._behind
+
+    def _row(self, number: int) -> str:
+        values = ["?"] * self.width
+        for place, default in self._defaults.items():
+            value = f"?{number * self.width + place + 1}"
+            values[place] = f"CASE {value} WHEN x'{DEFAULT.hex()}' THEN {default} ELSE {value} END"
+        return f"({','.join(values)})"
 
     def run(self, packs: Sequence[Pack]) -> None:
         """Insert these rows."""

@@ -7,7 +7,7 @@ the batch is sent again to the next leader.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import chain
 
 from ...errors import (
@@ -44,7 +44,8 @@ class Bulk:
     """Inserts rows into one table. Call `add` for each row and `flush` at the end; rows are applied only when flushed.
 
     `table` and `columns` are SQL, quoted if necessary. Without `columns`, each row has `width` values, one for each
-    column. `around`: the SQL before and after the rows, instead of `table` and `columns`.
+    column. `around`: the SQL before and after the rows, instead of `table` and `columns`. `defaults`: by position,
+    the SQL that replaces the value DEFAULT in a row.
 
     `rows` and `size` (in bytes) limit a batch. A batch with bad rows is applied in several transactions. `reject` is
     called for each row that cannot be inserted, after its transaction is applied. Without `reject`, the first such row
@@ -74,6 +75,7 @@ class Bulk:
         columns: Sequence[str] = (),
         width: int = 0,
         around: tuple[str, str] | None = None,
+        defaults: Mapping[int, str] | None = None,
         rows: int = ROWS,
         size: int = SIZE,
         reject: Callable[[Rejected], object] | None = None,
@@ -89,7 +91,7 @@ class Bulk:
         if around is None:
             names = f"({','.join(columns)})" if columns else ""
             around = f"INSERT INTO {table}{names} VALUES", ""
-        self._insert = InsertStatement(session, around, len(columns) or width, meanwhile)
+        self._insert = InsertStatement(session, around, len(columns) or width, meanwhile, defaults or {})
         self._meanwhile = meanwhile
         self._most_rows = max(rows, 1)
         self._most_bytes = size

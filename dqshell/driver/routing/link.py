@@ -157,7 +157,8 @@ class Link:
         self.address = connection.address
         _log.info("connected to the leader %s after %.3f s", self.address, monotonic() - begun)
         if notice := joined(self._reconnection(then), losses):
-            self.listener.notice(notice)
+            tell = self.listener.caveat if losses else self.listener.notice
+            tell(notice)
         return connection
 
     def _reconnection(self, then: str) -> str:
@@ -291,7 +292,7 @@ class Link:
     def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:
         """Take note of the cluster whose leader has just been reached."""
         if notice:
-            self.listener.notice(notice)
+            self.listener.caveat(notice)
         self.members = members
         known = {address, *(member.address for member in members)} | self._asked
         if len(self._servers) > 1:  # a single one has led to this cluster, whatever its address is
@@ -378,7 +379,7 @@ class Link:
                     connection.exec(setting.sql)
             except (ProgrammingError, NotSupportedError, EndangersServer) as error:
                 del self.settings[key]
-                self.listener.notice(f"{setting.sql} is not set any more: the new leader refuses it ({error.message})")
+                self.listener.caveat(f"{setting.sql} is not set any more: the new leader refuses it ({error.message})")
 
 
 def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:

@@ -91,7 +91,7 @@ class ForeignKeys:
             self._should_be_off = is_ignored and not on
             if is_ignored:
                 _log.info("SQLite ignores PRAGMA foreign_keys here, because a transaction is open")
-                self._link.listener.notice(ignored_pragma(on))
+                self._link.listener.caveat(ignored_pragma(on))
 
     def prepare(
         self, connection: Connection, statement: Statement, params: Params, is_open: bool, following: Iterable[str]

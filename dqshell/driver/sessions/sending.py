@@ -137,7 +137,7 @@ class Sender:
         if result is None:
             result = self._send_wrapped(connection, params)
         if self._notice:
-            self._state.link.listener.notice(self._notice)
+            self._state.link.listener.caveat(self._notice)
         return result
 
     def _enter(self, phase: Phase, connection: Connection) -> None:

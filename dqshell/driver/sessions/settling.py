@@ -128,7 +128,7 @@ class Settlement:
         else:
             state.transaction.ended()
         if not quietly:
-            state.link.listener.notice("the error ended the transaction; all of it was rolled back")
+            state.link.listener.caveat("the error ended the transaction; all of it was rolled back")
 
     def in_lost_transaction(self) -> Result:
         """Answer a statement that comes after its transaction was lost. Only ROLLBACK succeeds; it and COMMIT end that

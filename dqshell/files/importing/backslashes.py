@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import re
 
+from ...driver import Listener
 from ...errors import InterfaceError
 from .delimited import DelimitedRecords, Separators
 from .dialect import Form
 from .escaped import EscapedRecords
-from .records import Readable, Tell
+from .records import Readable
 from .text import Text
 
 # What may be in a file. < is the beginning of a field, > its end, and ~ the separator.
@@ -45,7 +46,7 @@ def is_like_csv(head: bytes, form: Form) -> bool:
 
 
 def open_delimited(
-    text: Text, separators: Separators, form: Form, name: str, tell: Tell
+    text: Text, separators: Separators, form: Form, name: str, listener: Listener
 ) -> DelimitedRecords | EscapedRecords:
     """The records of a file that is not tsv. Raises InterfaceError if it can be read in two ways."""
     file: Readable = text
@@ -53,11 +54,11 @@ def open_delimited(
         signs = _Signs(text.head, separators.column.encode())
         signs.check(form.has_nulls)
         if signs.is_from_mysql(name):
-            tell("the file is read with MySQL's escapes, as with -f tsv, so \\N is NULL")
+            listener.caveat("the file is read with MySQL's escapes, as with -f tsv, so \\N is NULL")
             form.format = "tsv"
             return EscapedRecords(text, separators.column, is_mysql=True)
         if signs.escapes_its_quotes():
-            tell("\\\" inside a field is read as a quote; to keep the backslash, use --quote '\"'")
+            listener.caveat("\\\" inside a field is read as a quote; to keep the backslash, use --quote '\"'")
             file = _Requoted(text, signs.escape_pattern(form.has_nulls))
     records = DelimitedRecords(file, separators)
     records.has_nulls = form.has_nulls

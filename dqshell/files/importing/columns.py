@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from copy import copy
 from itertools import islice
 
+from ...driver import Listener
 from ...errors import DataError, InterfaceError
 from ...output.console import Console
 from ...output.progress import ProgressLine
@@ -85,6 +86,8 @@ class ColumnChoice:
         if self._plan.form.doubt:
             self._console.tell("warning", self._plan.form.doubt, shown=True)
             self._console.tell("hint", _IF_IT_IS_A_ROW, shown=True)
+        else:
+            self._console.caveat(f"line {first[0]} was taken as the header and not imported, as with -H")
         return columns, []
 
     def without_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
@@ -99,7 +102,7 @@ class ColumnChoice:
         names = field_texts(records.fields(first))
         if not _are_columns(names, known) or has_mark(source.path, HEADERLESS):
             return known, [first]
-        self._console.notice("the first record names the columns, so it is not imported, as with -H")
+        self._console.caveat("the first record names the columns, so it is not imported, as with -H")
         self.has_found_header = True
         return self._columns_named(known, names, source), []
 
@@ -137,6 +140,8 @@ class ColumnChoice:
         if self._plan.types == DETECTED and "TEXT" in types and not source.path:
             columns += ", all TEXT, because a pipe cannot be read ahead (for numbers, use --types numeric)"
         self._console.notice(f"the table {self._plan.table} was created, with {columns}")
+        if self._plan.types == DETECTED and not set(types) <= {"TEXT", ""}:
+            self._console.notice("the types are guessed; to keep digits as texts, use --types text")
         return list(zip(names, types, strict=True))
 
     def _types(self, width: int, source: ImportSource, has_header: bool) -> list[str]:
@@ -151,7 +156,7 @@ class ColumnChoice:
         has_gaps = plan.form.has_gaps and plan.null is None and not has_mark(source.path, EXACT)
         known_width = 0 if has_header else width
         with ImportSource.open(source.path) as again:
-            records = open_records(again, self._form_as_given, known_width, has_header, lambda _: None)
+            records = open_records(again, self._form_as_given, known_width, has_header, Listener())
             if has_header:
                 next(records, None)
             for _ in range(plan.skip):

@@ -11,10 +11,10 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 
+from ...driver import Listener
 from ...errors import InterfaceError
 from .delimited import Separators
 from .first_record import doubt_about_names
-from .records import Tell
 
 Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
 
@@ -76,7 +76,9 @@ def _option_character(option: str, text: str | None) -> str | None:
     return character
 
 
-def find(text: bytes, form: Form, delimiter: str | None, width: int, names_columns: bool, tell: Tell) -> Separators:
+def find(
+    text: bytes, form: Form, delimiter: str | None, width: int, names_columns: bool, listener: Listener
+) -> Separators:
     """Return the separators of a file that begins with `text`. Raises InterfaceError if they are not certain.
 
     `width` is the expected number of fields, or 0 if unknown. `names_columns` says that the first record is a header.
@@ -97,25 +99,25 @@ def find(text: bytes, form: Form, delimiter: str | None, width: int, names_colum
         delimiter = delimiter[0]
     else:
         has_blanks = False
-        delimiter = _detect_delimiter(lines, quoting, width, tell)
+        delimiter = _detect_delimiter(lines, quoting, width, listener)
     separators = Separators(delimiter, quote=quoting, has_blanks=has_blanks)
     records = _records(lines, separators, form.skip_lines)
     if not has_blanks and (_have_blanks(lines, delimiter) or _have_quotes(records, quoting)):
         shown = delimiter.replace("\t", "\\t")
-        tell(f"fields begin with a blank; to remove it, use --delimiter '{shown} '")
+        listener.notice(f"fields begin with a blank; to remove it, use --delimiter '{shown} '")
     if names_columns:
-        check_header(_without_margins(records, form, tell), form, tell)
+        check_header(_without_margins(records, form, listener), form, listener)
     return separators
 
 
-def _without_margins(records: list[Numbered], form: Form, tell: Tell) -> list[Numbered]:
+def _without_margins(records: list[Numbered], form: Form, listener: Listener) -> list[Numbered]:
     """Note in `form` the blank cells above and left of a table, which spreadsheets save as empty fields."""
     if len(records) < 2:
         return records
     form.skip_lines = records[0][0] - 1
     form.margin = min(next(place for place, field in enumerate(fields) if field) for _, fields in records)
     if form.margin:
-        tell(f"the table begins in column {form.margin + 1}")
+        listener.notice(f"the table begins in column {form.margin + 1}")
     return [(line, fields[form.margin :]) for line, fields in records]
 
 
@@ -140,7 +142,7 @@ def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> li
     return records
 
 
-def _detect_delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
+def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Listener) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one."""
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
@@ -151,7 +153,7 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) 
     if len(likely) > 1:
         names = " or ".join(_NAMES[delimiter] for delimiter in likely)
         raise InterfaceError(f"the fields may be separated by {names}", advice="Name the separator with --delimiter.")
-    tell(f"the fields are separated by {_NAMES[likely[0]]}; if that is wrong, use --delimiter")
+    listener.notice(f"the fields are separated by {_NAMES[likely[0]]}; if that is wrong, use --delimiter")
     return likely[0]
 
 
@@ -200,13 +202,13 @@ def _have_quotes(records: Sequence[Numbered], quote: str) -> bool:
     return quote != "" and any(field[:1] == " " and field.lstrip(" ").startswith(quote) for field in fields)
 
 
-def check_header(records: Sequence[Numbered], form: Form, tell: Tell) -> None:
+def check_header(records: Sequence[Numbered], form: Form, listener: Listener) -> None:
     """Refuse a title above the table, and note in `form` if the header looks like a row. Raises InterfaceError."""
-    _check_title(records, tell)
+    _check_title(records, listener)
     form.doubt = doubt_about_names(records)
 
 
-def _check_title(records: Sequence[Numbered], tell: Tell) -> None:
+def _check_title(records: Sequence[Numbered], listener: Listener) -> None:
     """Refuse a title above the table."""
     sample = records[:20]
     if len(sample) < 2:
@@ -221,7 +223,9 @@ def _check_title(records: Sequence[Numbered], tell: Tell) -> None:
             return
         last_line = sample[0][0] + "".join(map(str, sample[0][1])).count("\n")
         if sample[1][0] == last_line + 1:  # no blank line between them
-            tell(f"line {sample[1][0]} looks like a header, too; to leave out the lines above it, use --skip-lines")
+            listener.caveat(
+                f"line {sample[1][0]} looks like a header, too; to leave out the lines above it, use --skip-lines"
+            )
             return
     for line, record in sample[1:]:
         if _names_most(record, width):

@@ -8,19 +8,20 @@ from __future__ import annotations
 
 import re
 from codecs import getincrementaldecoder
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, reduce
 from itertools import chain
 from json import JSONDecoder, JSONEncoder
 from operator import getitem
 from typing import Any
 
-from ...driver import Value
+from ...driver import Listener, Value
+from ...driver.bulk.batch import DEFAULT
 from ...errors import DataError, InterfaceError
 from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
 from ...wording import counted
-from .records import MAX_RECORD, Record, Records, RecordsInLines, Tell, text_of
+from .records import MAX_RECORD, Record, Records, RecordsInLines, text_of
 from .text import Text
 
 _READ = 1 << 18
@@ -44,10 +45,10 @@ class JsonValues(Records):
     """Reads JSON whose values span lines. The records are the items of its array, or else the values themselves.
 
     `columns` has the names of the table's columns, as `fold` makes them, if there is a table. If the records are under
-    a key of a single object, `tell` is called; `key` chooses among several such keys. Raises InterfaceError.
+    a key of a single object, `listener` is told; `key` chooses among several such keys. Raises InterfaceError.
     """
 
-    def __init__(self, text: Text, columns: set[str], tell: Tell, key: str = "") -> None:
+    def __init__(self, text: Text, columns: set[str], listener: Listener, key: str = "") -> None:
         self._text = text
         self._decode = getincrementaldecoder("utf-8")("surrogateescape").decode
         self._parse = _decoder().raw_decode
@@ -57,7 +58,7 @@ class JsonValues(Records):
         self._ended = False
         mark = self._next_mark()
         if mark == "{":
-            self._records = self._enter(columns, tell, key)
+            self._records = self._enter(columns, listener, key)
         elif mark == "[":
             self._records = self._items()
         else:
@@ -94,11 +95,11 @@ class JsonValues(Records):
         value, text = self._read_value()
         return line, _with_digits(value, text)
 
-    def _enter(self, columns: set[str], tell: Tell, wanted: str) -> Iterator[Record]:
+    def _enter(self, columns: set[str], listener: Listener, wanted: str) -> Iterator[Record]:
         """Read the first object. If it is the only value, and holds the records, go to their array."""
         line = self._line
         value, text = self._read_value()
-        if self._next_mark() or not (path := _path_to_records(value, columns, tell, wanted)):
+        if self._next_mark() or not (path := _path_to_records(value, columns, listener, wanted)):
             return chain([(line, _with_digits(value, text))], self._values())
         # Read the object once more, so that each record gets its own line and text.
         self._buffer, self._offset, self._line = text, 0, line
@@ -185,7 +186,7 @@ class JsonValues(Records):
         return InterfaceError(f"line {self._line}: not JSON: {reason}")
 
 
-def _path_to_records(value: Any, columns: set[str], tell: Tell, wanted: str) -> tuple[str, ...]:
+def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: str) -> tuple[str, ...]:
     """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError."""
     candidates = {".".join(path): path for path in _arrays(value, ())}
     if wanted:
@@ -205,10 +206,10 @@ def _path_to_records(value: Any, columns: set[str], tell: Tell, wanted: str) -> 
             advice=f"Choose one, for example: {shell_command('--sheet', next(iter(candidates)))}",
         )
     for name, path in candidates.items():
-        tell(f"the records under {name!r} are imported")
+        listener.caveat(f"the records under {name!r} are imported")
         return path
     if not columns and any(isinstance(item, (dict, list)) for item in value.values()):
-        tell("the file is a single record, whose lists and objects are stored as JSON")
+        listener.notice("the file is a single record, whose lists and objects are stored as JSON")
     return ()
 
 
@@ -230,9 +231,13 @@ class UnknownKeys(DataError):
 
 
 class Objects:
-    """Converts lines of JSON to rows for these `columns`. Their names are compared without regard to case."""
+    """Converts lines of JSON to rows for these `columns`. Their names are compared without regard to case.
 
-    def __init__(self, columns: Sequence[str]) -> None:
+    A missing key becomes DEFAULT at the positions `defaults`, and otherwise NULL.
+    """
+
+    def __init__(self, columns: Sequence[str], defaults: Collection[int]) -> None:
+        self._defaults = defaults
         self._places = {fold(column): place for place, column in enumerate(columns)}
         self._width = len(columns)
         self._in_arrays = len(columns)  # the values that an array must have, however many columns are added
@@ -261,6 +266,8 @@ class Objects:
                 raise DataError("a column is named more than once")
             self._order, self._keys = order, keys
         row: list[Value] = [None] * self._width
+        for place in self._defaults:
+            row[place] = DEFAULT
         for place, item in zip(self._order, value.values(), strict=True):
             row[place] = _as_value(item)
         return row

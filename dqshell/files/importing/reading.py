@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection
 from typing import Any
 
+from ...driver import Listener
 from ...errors import InterfaceError
 from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
@@ -15,7 +16,7 @@ from .backslashes import is_like_csv, open_delimited
 from .dialect import Form
 from .escaped import EscapedRecords
 from .json_records import JsonRecords, JsonValues
-from .records import BehindMargin, Records, Tell
+from .records import BehindMargin, Records
 from .sheet import SheetRecords, is_workbook
 from .source import ImportSource
 from .text import Text
@@ -45,24 +46,24 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
 
 
 def open_records(
-    source: ImportSource, form: Form, width: int, names_columns: bool, tell: Tell, columns: Collection[str] = ()
+    source: ImportSource, form: Form, width: int, names_columns: bool, listener: Listener, columns: Collection[str] = ()
 ) -> Records:
     """Return the records of a file. Sets `form.format` to the detected format.
 
     width          the number of fields, 0 if unknown
     names_columns  the first record is a header
-    tell           is called with what was detected
+    listener       is told what was detected
     columns        the names of the table's columns; none if there is no table
 
     Raises InterfaceError if the file cannot be read, or can be read in several ways.
     """
     if form.format == "xlsx" or (form.is_guessed and is_workbook(source.path)):
         form.format = "xlsx"
-        return SheetRecords(source, form, width, names_columns, tell)
-    text = Text(source, form.encoding, tell)
-    _detect_json(text.head, source, form, tell)
+        return SheetRecords(source, form, width, names_columns, listener)
+    text = Text(source, form.encoding, listener)
+    _detect_json(text.head, source, form, listener)
     if form.format == "json":
-        return JsonValues(text, set(map(fold, columns)), tell, form.sheet)
+        return JsonValues(text, set(map(fold, columns)), listener, form.sheet)
     if form.format == "jsonl":
         return JsonRecords(text)
     if _is_drawn(text.head):
@@ -73,12 +74,14 @@ def open_records(
     delimiter = form.delimiter
     if _is_tsv(text.head, form, width):
         if delimiter or not is_like_csv(text.head, form):
-            return _open_tsv(text, form, names_columns, delimiter or "\t", tell)
-        tell("the file is read as from a spreadsheet: quotes around fields are removed, and backslashes are data")
+            return _open_tsv(text, form, names_columns, delimiter or "\t", listener)
+        listener.caveat(
+            "the file is read as from a spreadsheet: quotes around fields are removed, and backslashes are data"
+        )
         delimiter = "\t"
     form.format = "csv"
-    separators = dialect.find(text.head, form, delimiter, width, names_columns, tell)
-    records = open_delimited(text, separators, form, source.name, tell)
+    separators = dialect.find(text.head, form, delimiter, width, names_columns, listener)
+    records = open_delimited(text, separators, form, source.name, listener)
     form.has_gaps = _quotes_needlessly(text.head, separators.column)
     records.skip_lines(form.skip_lines)
     if form.margin:
@@ -86,14 +89,14 @@ def open_records(
     return records
 
 
-def _detect_json(head: bytes, source: ImportSource, form: Form, tell: Tell) -> None:
+def _detect_json(head: bytes, source: ImportSource, form: Form, listener: Listener) -> None:
     """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
     if form.is_guessed and form.format == "csv" and re.match(rb'\s*(?:\[\s*\{|\{\s*")', head):
         # A single line may be the answer of a web service, with the records under a key.
         may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
         is_one_line = b"\n" not in head.strip()
         form.format = "json" if may_be_all and is_one_line else "jsonl"
-        tell(f"the file is read as JSON, as with -f {form.format}")
+        listener.notice(f"the file is read as JSON, as with -f {form.format}")
     if form.format == "jsonl" and _is_one_value(head):
         form.format = "json"
 
@@ -108,21 +111,25 @@ def _is_tsv(head: bytes, form: Form, width: int) -> bool:
     return form.delimiter is None and (width == 1 or _has_tabs(head) or not dialect.is_table(head))
 
 
-def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, tell: Tell) -> Records:
+def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, listener: Listener) -> Records:
     """Return the records of a tsv file, and tell what the user may have meant in another way."""
     if names_columns:
         first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
         numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
-        dialect.check_header([(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, tell)
+        dialect.check_header(
+            [(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, listener
+        )
     form.has_gaps = True
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
-        tell("empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use --null ''")
+        listener.notice(
+            "empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use --null ''"
+        )
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
-        tell("quotes around fields are imported as part of the text; to remove them, use --quote '\"'")
+        listener.notice("quotes around fields are imported as part of the text; to remove them, use --quote '\"'")
     # Do not refuse this: `export` writes the same bytes for a text that begins with \section and a line end.
     if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
-        tell(f"{path[1].decode()} is read as escapes; if it begins a network path, use --quote '\"'")
+        listener.caveat(f"{path[1].decode()} is read as escapes; if it begins a network path, use --quote '\"'")
     # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
     only_mysql = rb"(?<!\\)(?:\\\\)*\\(?:%b|\n|0[0-7]?[^0-7])" % re.escape(column.encode())
     records = EscapedRecords(text, column, is_mysql=re.search(only_mysql, text.head) is not None)

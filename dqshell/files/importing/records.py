@@ -5,14 +5,13 @@ Text is read in large blocks. Its lines are taken one by one, or many at once, w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Protocol
 
 from ...driver.bulk.pack import Pack
 from ...errors import DataError, InterfaceError
 
 Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
-Tell = Callable[[str], object]  # shows a notice
 
 
 class Readable(Protocol):

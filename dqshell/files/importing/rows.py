@@ -14,6 +14,7 @@ from math import inf
 from typing import Any
 
 from ...driver import Value
+from ...driver.bulk.batch import DEFAULT
 from ...driver.bulk.pack import JoinedPack, Pack
 from ...driver.quirks.typed_values import Fitted, needs_fitting
 from ...errors import DataError
@@ -44,6 +45,7 @@ class RowMaker:
     null      the text that means NULL
     required  columns that cannot be NULL: an empty field there is an empty text
     again     records that were already read, and come first
+    defaults  the positions of the columns that get DEFAULT if an object has no key for them
     """
 
     def __init__(
@@ -54,10 +56,12 @@ class RowMaker:
         null: str | None,
         required: Collection[str] = (),
         again: Sequence[Record] = (),
+        defaults: Collection[int] = (),
     ) -> None:
         self.odd = 0  # texts in numeric columns that are not numbers
         self.example = ""  # the first of them
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
+        self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
         self.records = records
         self._remaining: Iterator[Record] = chain(again, records)
         self._is_begun = not again  # the records of `again` have been taken
@@ -67,7 +71,7 @@ class RowMaker:
         self._is_typed = format not in ("csv", "tsv")  # otherwise, all fields are texts
         self._objects: Objects | None = None
         if format in ("jsonl", "json"):
-            self._objects = Objects([name for name, _ in columns])
+            self._objects = Objects([name for name, _ in columns], defaults)
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
         self._numbers: dict[int, str] = {}  # the names of the numeric columns, by position
@@ -75,6 +79,8 @@ class RowMaker:
         self._converters: dict[int, Callable[[Value], Value]] = {}
         for place, (name, kind) in enumerate(columns):
             self._prepare_column(place, name, kind, name in required)
+            if place in defaults and place in self._converters:
+                self._converters[place] = _unless_default(self._converters[place])
 
     def _prepare_column(self, place: int, name: str, kind: str, is_required: bool) -> None:
         """Note how the fields are converted for a column of this declared type."""
@@ -224,6 +230,7 @@ class RowMaker:
         if not isinstance(value, str):
             return value
         if not value:
+            self.emptied.add(name)
             return None
         if _is_number(value):
             if any(mark in value for mark in ".eE"):
@@ -238,6 +245,10 @@ class RowMaker:
             self.example = f"{value!r:.60} in {name}"
         self.odd += 1
         return value
+
+
+def _unless_default(convert: Callable[[Value], Value]) -> Callable[[Value], Value]:
+    return lambda value: value if value is DEFAULT else convert(value)
 
 
 def _join_again(pack: Pack) -> JoinedPack | None:

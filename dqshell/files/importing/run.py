@@ -11,12 +11,12 @@ from ...driver.bulk.insert import Bulk
 from ...errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
 from ...output.console import Console
 from ...sqltext.quoting import quoted
-from ...wording import counted, plural
+from ...wording import counted, listed, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .json_records import UnknownKeys
 from .loading import Loading
-from .plan import ImportPlan
+from .plan import DETECTED, ImportPlan
 from .reading import open_records
 from .records import Records
 from .rejects import RejectFile
@@ -79,10 +79,16 @@ class Import:
         required: frozenset[str] = frozenset()
         if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
             required = self._table.required
-        rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read)
+        defaults: dict[int, str] = {}
+        if plan.form.is_json:  # only there can a record leave out a column
+            declared = self._table.defaults
+            defaults = {place: declared[name] for place, (name, _) in enumerate(columns) if name in declared}
+        rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, defaults)
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
-        self._loading.run(rows, source, self._console, plan.batch, columns=selected, is_view=self._table.is_view)
+        self._loading.run(
+            rows, source, self._console, plan.batch, columns=selected, defaults=defaults, is_view=self._table.is_view
+        )
 
     def _open(self, source: ImportSource, known: Columns, has_header: bool) -> Records:
         """Return the records of the file. `known` has the columns of the table, if it exists."""
@@ -94,7 +100,7 @@ class Import:
             )
         width = 0 if has_header else len(plan.columns or known)
         names = [name for name, _ in known]
-        records = open_records(source, plan.form, width, has_header, self._console.notice, names)
+        records = open_records(source, plan.form, width, has_header, self._console, names)
         records.keeps_empty = width == 1 and plan.form.has_only_texts  # then every line is a value
         return records
 
@@ -109,7 +115,7 @@ class Import:
         """Handle a row that could not be inserted."""
         self._rejected += 1
         if self._rejected <= _SHOWN and not self._plan.reject:
-            self._console.notice(f"line {rejected.line} is skipped: {rejected.error.message}")
+            self._console.caveat(f"line {rejected.line} is skipped: {rejected.error.message}")
         self._rejects.add(rejected)
 
     def _conclude(self, seconds: float) -> None:
@@ -126,20 +132,28 @@ class Import:
             summary += f", {self._rejected:,} rejected"
         if self._rejected > _SHOWN and not self._plan.reject:
             summary += " (--reject FILE saves all of them, with reasons)"
-        self._console.notice(summary)
+        tell = self._console.caveat if self._rejected else self._console.notice
+        tell(summary)
 
     def _report_oddities(self, rows: RowMaker) -> None:
         """Point out what was imported, but may not be what the user wanted."""
-        notice = self._console.notice
+        caveat = self._console.caveat
         for line in self._loading.stray_records.suspicious_lines(rows.records):
-            notice(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
+            caveat(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
         if rows.odd:
             texts = f"{counted(rows.odd, 'text')} {plural(rows.odd, 'is', 'are')}"
-            notice(f"{texts} in a numeric column, but not a number; the first is {rows.example}")
+            caveat(f"{texts} in a numeric column, but not a number; the first is {rows.example}")
         if rows.rounded:
-            notice(
+            caveat(
                 f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
             )
+        if rows.emptied:
+            columns = f"{plural(len(rows.emptied), 'column', 'columns')} {listed(sorted(rows.emptied), _SHOWN)}"
+            emptied = f"empty fields became NULL in the numeric {columns}"
+            if self._choice.has_created_table and self._plan.types == DETECTED:
+                caveat(f"{emptied}; if they are texts, drop the table and import again with --types text")
+            elif self._plan.form.format == "tsv":  # it has another notation for NULL
+                caveat(emptied)
 
     # An import that ends early.
 

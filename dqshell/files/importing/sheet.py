@@ -11,13 +11,13 @@ from itertools import chain, islice
 from typing import IO, Any
 from zipfile import BadZipFile, ZipFile
 
-from ...driver import Value
+from ...driver import Listener, Value
 from ...errors import InterfaceError
 from ...output.output_file import OUR_SHEET
 from ...system.interrupts import look
 from ...wording import counted
 from .dialect import Form, check_header
-from .records import Record, Records, Tell
+from .records import Record, Records
 from .source import ImportSource
 
 _GET_IT = (
@@ -57,15 +57,15 @@ def is_workbook(path: str) -> bool:
 class SheetRecords(Records):
     """Iterates over the rows of a sheet: number and values, without blank columns left of the table.
 
-    A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and counted for `tell` if
+    A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and reported if
     it is between others. The arguments are those of `open_records`. Raises InterfaceError.
     """
 
-    def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, tell: Tell) -> None:
-        records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, tell), source.name)
+    def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, listener: Listener) -> None:
+        records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, listener), source.name)
         first = list(islice(records, _SAMPLE_ROWS))
         if names_columns:
-            check_header(first, form, tell)
+            check_header(first, form, listener)
         self._records = chain(first, records)
 
     def __next__(self) -> Record:
@@ -89,12 +89,12 @@ def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
         raise InterfaceError(f"{name} cannot be read as a spreadsheet: {reason}") from None
 
 
-def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Tell) -> Iterator[Record]:
+def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener: Listener) -> Iterator[Record]:
     """Open the workbook, check it, and yield the records of the chosen sheet."""
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
     try:
-        from openpyxl import __version__, load_workbook
+        from openpyxl import __version__
         from openpyxl.utils import get_column_letter
     except ImportError:
         raise InterfaceError("reading spreadsheets needs openpyxl, which is not installed", advice=_GET_IT) from None
@@ -103,23 +103,46 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
     size, is_ours = _inspect_archive(source.path)
     if size > _SLOW_SIZE:
-        tell(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
-    book = load_workbook(source.again(), read_only=True, data_only=True)
+        listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
+    book = _open_workbook(source)
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
     if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
-    sheet = _chosen_sheet(book.worksheets, name, tell)
+    sheet = _chosen_sheet(book.worksheets, name, listener)
     with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:
         _check_formulas(part)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
     read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
     margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
     if margin:
-        tell(f"the table begins in column {get_column_letter(margin + 1)}")
-    yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, tell)
+        listener.notice(f"the table begins in column {get_column_letter(margin + 1)}")
+    yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, listener)
 
 
-def _chosen_sheet(sheets: Sequence[Any], name: str, tell: Tell) -> Any:
+def _open_workbook(source: ImportSource) -> Any:
+    """Like openpyxl's load_workbook. But that deletes each "x005F_" from the shared texts, which garbles escapes."""
+    from openpyxl.cell.text import Text
+    from openpyxl.reader.excel import ExcelReader
+    from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS
+    from openpyxl.xml.functions import iterparse
+
+    class Reader(ExcelReader):
+        def read_strings(self) -> None:
+            part = self.package.find(SHARED_STRINGS)  # type: ignore[no-untyped-call]
+            if part is None:
+                return
+            with self.archive.open(part.PartName[1:]) as file:
+                for _, node in iterparse(file):
+                    if node.tag == f"{{{SHEET_MAIN_NS}}}si":
+                        self.shared_strings.append(Text.from_tree(node).content)  # type: ignore[union-attr]
+                        node.clear()
+
+    reader = Reader(source.again(), read_only=True, data_only=True)
+    reader.read()
+    return reader.wb
+
+
+def _chosen_sheet(sheets: Sequence[Any], name: str, listener: Listener) -> Any:
     """The sheet with this name or number. Without one, the first visible sheet with values. Raises InterfaceError."""
     names = [sheet.title for sheet in sheets]
     if name and name in names:
@@ -131,7 +154,7 @@ def _chosen_sheet(sheets: Sequence[Any], name: str, tell: Tell) -> Any:
     visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
     chosen = next(filter(_has_values, visible), (visible or sheets)[0])
     if len(sheets) > 1:
-        tell(f"the sheet {chosen.title!r} is imported, one of {len(sheets)}; --sheet chooses another")
+        listener.caveat(f"the sheet {chosen.title!r} is imported, one of {len(sheets)}; --sheet chooses another")
     return chosen
 
 
@@ -158,7 +181,7 @@ def _has_values(sheet: Any) -> bool:
     return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _SAMPLE_ROWS) for value in row)
 
 
-def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: Tell) -> Iterator[Record]:
+def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, listener: Listener) -> Iterator[Record]:
     """Yield the rows without their empty cells at the end. Blank rows are skipped, unless we wrote the file."""
     last = 0  # the number of the last row that was yielded
     skipped = 0
@@ -172,7 +195,7 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: 
             last = number
             yield number, values
     if skipped:
-        tell(f"skipped {counted(skipped, 'blank row')} inside the table")
+        listener.caveat(f"skipped {counted(skipped, 'blank row')} inside the table")
 
 
 def _inspect_archive(path: str) -> tuple[int, bool]:
@@ -218,7 +241,8 @@ def _as_value(cell: object) -> Value:
     if isinstance(cell, str):
         if "_x" not in cell:
             return cell
-        return _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
+        text = _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
+        return text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")  # joins surrogate pairs
     if isinstance(cell, float):
         # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
         return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell

@@ -55,9 +55,10 @@ class TargetTable:
         self.sql = quoted(name)  # its name in statements
         if schema:
             self.sql = f"{quoted(schema)}.{self.sql}"
-        # `ordinary_columns` sets these two.
+        # `ordinary_columns` sets these three.
         self.is_view = False
         self.required: frozenset[str] = frozenset()  # the names of the columns that cannot be NULL
+        self.defaults: dict[str, str] = {}  # see Table.defaults
         self.session = session
 
     def columns(self) -> list[str] | None:
@@ -80,6 +81,7 @@ class TargetTable:
         if table is None:
             return None
         self.is_view = table.is_view
+        self.defaults = table.defaults
         self.required = frozenset(column.name for column in table.writable_columns if column.is_not_null)
         return [(column.name, column.type.upper()) for column in table.writable_columns]
 

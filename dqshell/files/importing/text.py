@@ -13,10 +13,11 @@ from importlib import import_module
 from io import BufferedIOBase
 from zipfile import BadZipFile, ZipFile
 
+from ...driver import Listener
 from ...errors import InterfaceError, reason_of
 from ...sql.script_file import wide_encoding
 from ...system.shell_command import shell_command
-from .records import Readable, Tell
+from .records import Readable
 from .source import ImportSource
 
 # The first bytes of files that are not text, their names, and advice.
@@ -140,13 +141,13 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
 class Text(Peeked):
     """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are.
 
-    `encoding` is the one that the user has named, or "". `tell` is called with what was detected. Raises InterfaceError
+    `encoding` is the one that the user has named, or "". `listener` is told what was detected. Raises InterfaceError
     if the encoding is wrong or cannot be detected.
     """
 
-    def __init__(self, source: ImportSource, encoding: str, tell: Tell) -> None:
+    def __init__(self, source: ImportSource, encoding: str, listener: Listener) -> None:
         file = unpacked(source)
-        encoding = _codec_name(encoding) or _detect_encoding(file.head, source.name, tell)
+        encoding = _codec_name(encoding) or _detect_encoding(file.head, source.name, listener)
         in_utf_8 = file if encoding == "utf-8" else _Converted(file, encoding)
         super().__init__(in_utf_8, least=1)
         self.head = self._rest = self.head.removeprefix(BOM_UTF8)
@@ -187,7 +188,7 @@ class _Converted:
                 return text.encode("utf-8", "surrogatepass")
 
 
-def _detect_encoding(head: bytes, name: str, tell: Tell) -> str:
+def _detect_encoding(head: bytes, name: str, listener: Listener) -> str:
     """The encoding of a file that begins like this. Raises InterfaceError if there are several."""
     if encoding := wide_encoding(head):
         return encoding
@@ -198,7 +199,7 @@ def _detect_encoding(head: bytes, name: str, tell: Tell) -> str:
         pass
     offset = next((match.start() for match in _HIGH.finditer(head) if not _is_certain(head, match.start())), None)
     if offset is None:
-        tell(f"{name} is not UTF-8, and was read as Windows-1252 (cp1252); if that is wrong, use --encoding")
+        listener.caveat(f"{name} is not UTF-8, and was read as Windows-1252 (cp1252); if that is wrong, use --encoding")
         return "cp1252"
     line = head.count(b"\n", 0, offset) + 1
     begin = max(head.rfind(b"\n", 0, offset) + 1, offset - 15)

@@ -11,7 +11,7 @@ import pytest
 from openpyxl import Workbook
 
 from dqshell.commands.sql.interpreter import Interpreter
-from dqshell.driver import Session
+from dqshell.driver import Listener, Session
 from dqshell.errors import Cancelled, Error, ExitCode
 from dqshell.files.importing.dialect import Form
 from dqshell.files.importing.plan import ImportPlan
@@ -152,4 +152,4 @@ def test_an_interrupt_ends_the_loading_of_a_spreadsheet(tmp_path: Path) -> None:
     book.save(tmp_path / "b.xlsx")
     interrupts.note()
     with ImportSource.open(str(tmp_path / "b.xlsx")) as source, pytest.raises(Cancelled):
-        open_records(source, Form("xlsx"), 1, False, print)
+        open_records(source, Form("xlsx"), 1, False, Listener())

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.driver import Listener
 from dqshell.files.importing.reading import form_of, open_records
 from dqshell.files.importing.source import ImportSource
 
@@ -37,7 +38,7 @@ def test_a_file_is_read_however_it_was_saved(seed: int, tmp_path: Path) -> None:
     path = tmp_path / chance.choice(["a.csv", "a.txt"])
     path.write_bytes(chance.choice([bytes, gzip.compress])(data))
     with ImportSource.open(str(path)) as source:
-        records = open_records(source, form_of(str(path)), 0, True, lambda _: None)
+        records = open_records(source, form_of(str(path)), 0, True, Listener())
         found = [[field or "" for field in records.fields(record)] for record in records]
     assert found == rows
 
@@ -54,5 +55,5 @@ def test_a_file_is_read_however_it_was_saved(seed: int, tmp_path: Path) -> None:
 def test_a_zero_byte_of_mysql_is_none_of_the_code_behind_it(text: str, field: str, tmp_path: Path) -> None:
     (tmp_path / "a.tsv").write_text(text)
     with ImportSource.open(str(tmp_path / "a.tsv")) as source:
-        records = open_records(source, form_of("a.tsv", "tsv"), 2, False, lambda _: None)
+        records = open_records(source, form_of("a.tsv", "tsv"), 2, False, Listener())
         assert records.fields(next(records)) == ["1", field]

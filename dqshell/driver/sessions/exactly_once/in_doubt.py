@@ -75,7 +75,7 @@ class Doubts:
             try:
                 self._journal.add(doubt)
             except ConfigurationError as error:
-                self._listener.notice(f"the transaction in doubt is not kept for later: {error.message}")
+                self._listener.caveat(f"the transaction in doubt is not kept for later: {error.message}")
                 self._journal = None  # so that `advice` does not promise it
 
     def settle(self, doubt: Doubt, connect: Callable[[], Connection]) -> Fate:
