@@ -96,7 +96,8 @@ class ColumnRenderer(Renderer):
             from tempfile import TemporaryFile
 
             self._sample = TemporaryFile()  # noqa: SIM115  # it disappears with this object
-        marshal.dump(self._measure(rows), self._sample)  # type: ignore[arg-type]  # lists of tuples
+        data = marshal.dumps(self._measure(rows))  # type: ignore[arg-type]  # lists of tuples
+        marshal.dump(data, self._sample)  # as one value, because marshal reads a file value by value
 
     def _has_sampled_enough(self, seconds: float) -> bool:
         if self._settings.exact_widths:
@@ -112,7 +113,7 @@ class ColumnRenderer(Renderer):
             size = sample.tell()
             sample.seek(0)
             while sample.tell() < size:
-                self._write_lines(*marshal.load(sample))
+                self._write_lines(*marshal.loads(marshal.load(sample)))
 
     def _stream(self, rows: Sequence[Row]) -> None:
         """Write rows that came after the sample."""
