@@ -44,7 +44,10 @@ def index_lines(session: Session, table: str = "%") -> Iterator[str]:
 
 
 def _in_columns(session: Session, sql: str, pattern: str) -> Iterator[str]:
-    names = [str(row[0]) for row in session.run(sql, [pattern]).fetchall()]
+    return in_columns([str(row[0]) for row in session.run(sql, [pattern]).fetchall()])
+
+
+def in_columns(names: Sequence[str]) -> Iterator[str]:
     width = max(map(len, names), default=0)
     columns = max(_WIDTH // (width + 2), 1)
     lines = ceil(len(names) / columns)
