@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from threading import current_thread, main_thread
 from time import monotonic, strftime
 from typing import TYPE_CHECKING, NamedTuple
@@ -134,11 +135,38 @@ class Console(Listener):
             if before is not None:
                 before.close()
 
-    def line(self, text: str) -> None:
+    @contextmanager
+    def diverted(self, output_file: OutputFile | None) -> Iterator[None]:
+        """Send results elsewhere for a while, as `send_to` does, but leave the present destination open."""
+        before, self._output_file = self._output_file, None
+        try:
+            self.send_to(output_file)
+            yield
+        finally:
+            try:
+                if output_file is not None:
+                    output_file.flush()  # reports a write that has failed
+            except Error:
+                self._output_file = None  # it is closed already
+                raise
+            finally:
+                self.send_to(before)
+
+    @contextmanager
+    def formatted(self, settings: Settings) -> Iterator[None]:
+        """Use other settings for a while."""
+        before, self.settings = self.settings, settings
+        settings.for_terminal = self.on_terminal
+        try:
+            yield
+        finally:
+            self.settings = before
+
+    def line(self, text: str, end: str = "\n") -> None:
         """Write a line of our own, which may contain data."""
         if self.on_terminal:
             text = safe(text)
-        self.write(text + "\n")
+        self.write(text + end)
 
     def paragraph(self, text: str) -> None:
         """Write sentences of our own. Only a terminal gets them in several lines."""

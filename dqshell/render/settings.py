@@ -50,6 +50,7 @@ class Settings:
 
     def __init__(self, mode: str = "list") -> None:
         self.mode = "list"  # one of MODES or TABULATE_MODES
+        self.unexpanded = ""  # the mode to which psql's \x off returns
         self._headers = False
         self._headers_chosen = False
         self.separator = "|"  # between two columns

@@ -36,6 +36,8 @@ if TYPE_CHECKING:
 
 # What may change the names that completion offers, or show the user names that another client has made.
 _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
+# In psql, these mean the unfinished statement. Here they would run the one before it again.
+_ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
 _SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
 
 _WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
@@ -190,7 +192,12 @@ class Prompt:
             statement, text = parts
             if is_complete(statement) or unknown_word(statement):
                 self._run(statement)
-            elif text != "\\r":  # which discards the statement in psql
+            elif text.split()[0] in _ABOUT_LAST_STATEMENT:
+                self._unfinished = f"{statement}\n"
+                advice = "End it with a semicolon first, or press F4 to edit it."
+                self._console.error(InterfaceError(f"{text} does not work on an unfinished statement", advice=advice))
+                return True
+            elif text not in ("\\r", "\\reset"):  # which discards the statement in psql
                 self._unfinished = f"{statement}\n"
         if is_quit(text):
             return False
@@ -206,7 +213,7 @@ class Prompt:
         elif asks_for_help(text):
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             self._run(" ".join([".help", *topic]))
-        elif text != "\\r":
+        else:
             self._run(text)
 
     def _unknown_command(self, text: str) -> InterfaceError | None:

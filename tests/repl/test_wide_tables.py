@@ -57,6 +57,7 @@ def scrolled_through(terminal: Terminal) -> list[str]:
         (".mode box --wrap 0", "less"),
         (".mode column --wrap 0", "on"),
         (".mode markdown", "on"),
+        (".mode auto --wrap 0\n\\x off", "on"),
     ],
 )
 def test_every_value_is_whole_and_in_its_column(choice: str, pager: str, narrow: Terminal) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from inspect import getdoc
 from typing import Any, Protocol
@@ -33,6 +34,7 @@ class Shell(Protocol):
     position: Position
     options: RunOptions
     recent: Recent
+    script: str
 
     @property
     def commands(self) -> Mapping[str, DotCommandSpec]: ...
@@ -58,6 +60,8 @@ class Shell(Protocol):
 
 
 Action = Callable[..., object]
+
+_TEXTS = frozenset(("ARGUMENT", "FILE", "KEY", "ROW", "TEXT", "VALUE"))  # kinds of arguments that may be any text
 
 
 class DotCommandSpec:
@@ -127,6 +131,9 @@ class DotCommandSpec:
         """Split the part of a line after the command's name."""
         if self.kinds[-1:] in (["STATEMENT"], ["LINE"]):
             return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
+        # A final semicolon is a habit from SQL, unless it may belong to a value.
+        if _TEXTS.isdisjoint(self.kinds[-1:]) and not re.search(r"-null[=\s]+\S+$", rest):
+            rest = re.sub(r"(?<!\\);\s*$", "", rest)
         return split_words(rest, self.name)
 
     def given(self, words: Sequence[str], notice: Callable[[str], object] = str) -> tuple[Values, Sequence[str]]:
@@ -137,8 +144,11 @@ class DotCommandSpec:
             options, words = given_options(words, self.options, f".{self.name}", before, notice)
         required = [word for word in self.arguments.split() if not word.startswith("[")]
         if not len(required) <= len(words) <= self.most:
-            raise InterfaceError(f"usage: {self.usage}", advice=f".help {self.name} explains it.")
+            raise self.misused()
         return options, words
+
+    def misused(self) -> InterfaceError:
+        return InterfaceError(f"usage: {self.usage}", advice=f".help {self.name} explains it.")
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         """Run the command. Returns False if input must stop, because a script that it ran was stopped by an error."""
@@ -169,6 +179,14 @@ def check_free(shell: Shell) -> None:
         raise Refused("not inside a transaction", advice="COMMIT or ROLLBACK first.")
 
 
+def no_standard_input(command: str) -> InterfaceError:
+    """The error for `-` as a file to read."""
+    return InterfaceError(
+        f"{command} does not read standard input, because the commands themselves may come from there",
+        advice="Name a file. If you give the command with -e, that can be /dev/stdin.",
+    )
+
+
 def on_off(text: str) -> bool:
     """The value of an on|off argument. Raises InterfaceError."""
     try:
@@ -189,12 +207,16 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
 
     Raises InterfaceError, which suggests similar names.
     """
-    name = name.removeprefix(".").lower()
+    name = name.removeprefix(".").removesuffix(";").lower()
     if not name:
         raise InterfaceError("a dot alone is not a command", advice=".help lists the commands.")
     name = _SHORT.get(name, name)
     if name in commands:
         return commands[name]
+    if name == "reconfigure":
+        help = shell_command("dqshell", "recover", "--help")
+        advice = f"go-dqlite's shell has it. To recover from a lost quorum, see `{help}`."
+        raise InterfaceError(".reconfigure is not a command", advice=advice)
     if name in _ELSEWHERE:
         raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
     found = [known for known in commands if known.startswith(name)]
@@ -237,6 +259,7 @@ _SHORT = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": 
 _NEARER = {
     "export": " Or send the next result to a file with .once FILE.",
     "history": " For what you typed: .last, or Ctrl-R.",
+    "recover": " Unlike sqlite3's .recover, it restores a lost quorum, and repairs no database.",
 }
 
 _ELSEWHERE = {
@@ -245,7 +268,6 @@ _ELSEWHERE = {
         "It exists only at the prompt of a temporary sandbox. Elsewhere, it is a subcommand of sandbox.",
     ),
     "open": "The databases belong to the cluster: .use switches to another one.",
-    "reconfigure": "go-dqlite's shell has it, for nodes that are stopped.",
     "status": ".show shows the connection, and .nodes the cluster.",
     "undo": "Use ROLLBACK before a commit. Afterwards, the subcommand `history` writes the SQL that undoes a change.",
     "views": r".tables lists the views with the tables, and \dv lists only them.",

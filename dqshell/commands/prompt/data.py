@@ -12,7 +12,7 @@ from ...errors import InterfaceError, Refused
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
 from ..framework.call import run_at_prompt
-from ..framework.dot_command import Shell, check_free, dot_command, on_off
+from ..framework.dot_command import Shell, check_free, dot_command, no_standard_input, on_off
 
 _ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
 _BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
@@ -42,6 +42,8 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
       .import --csv people.csv people
       .import --csv --skip 1 people.csv people
     """
+    if file == "-":
+        raise no_standard_input(".import")
     header = bool(options.pop("h", False))
     columns = [name.strip() for name in options.pop("columns", "").split(",") if name.strip()]
     has_own_options = header or bool(columns)
@@ -166,8 +168,8 @@ def _restore(
 def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send results to a file, or to stdout again.
 
-    To send them to a shell command, give |COMMAND and its arguments. Without FILE, or with off or stdout, results go
-    to standard output again.
+    To send them to a shell command, give |COMMAND and its arguments. Without FILE, or with -, off or stdout, results
+    go to standard output again.
 
     Examples:
       .output people.txt
@@ -198,7 +200,7 @@ def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | No
     if path == "stderr":
         raise InterfaceError("results cannot go to stderr, which is for messages")
     shell.console.send_to(None)
-    if path in ("", "stdout", "off"):
+    if path in ("", "-", "stdout", "off"):
         return
     # When a script is resumed, the file already has the results of skipped items. `.once` is about the next item.
     further = 0 if lasts is None else 1
@@ -219,6 +221,8 @@ def _excel(shell: Shell, path: str = "") -> None:
     Examples:
       .excel people.xlsx
     """
+    if path == "-":
+        raise InterfaceError(".excel writes a file, not standard output", advice="Name a file, or use .mode csv.")
     if not path:
         from tempfile import mkstemp
 
@@ -274,6 +278,8 @@ def _changes(shell: Shell, flag: str) -> None:
 @_output("log FILE|off", offline=True, sets=True)
 def _log(shell: Shell, file: str) -> None:
     """Append notices, warnings and errors to FILE."""
-    if file == "off":
+    if file in ("-", "stdout"):
+        shell.console.warning("messages stay on standard error, because standard output is only for results")
+    if file in ("off", "-", "stdout", "stderr"):
         file = ""
     shell.console.log_to(file)

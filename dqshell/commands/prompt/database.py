@@ -14,7 +14,10 @@ _database = partial(dot_command, "Database")
 
 @_database("tables [PATTERN]")
 def _tables(shell: Shell, pattern: str = "%") -> None:
-    """List the tables and views."""
+    """List the tables and views.
+
+    Unlike in sqlite3, temporary ones are left out, as they are by .indexes and .schema.
+    """
     lines = list(table_lines(shell.session, pattern))
     for line in lines:
         shell.console.line(line)

@@ -55,13 +55,16 @@ _BACKSLASH = {
     r"\dt, \dv, \di, \l": "list tables, views, indexes or databases",
     r"\c DATABASE": "switch to another database",
     r"\conninfo": "show the connection",
-    r"\x": "switch between tables and one column per line",
+    r"\x [on|off|auto]": "switch between tables and one column per line",
     r"\g, \gx, \G": "end a statement; the last two show one column per line",
     r"\watch [SECONDS]": "repeat a statement",
     r"\timing": "switch the timer on or off",
     r"\pset format|null X": "choose the format, or the text for NULL",
+    r"\pset pager on|off": "switch the pager on or off",
+    r"\set ON_ERROR_STOP": "on or off: whether a script stops at an error",
     r"\e, \r": "edit the last statement; discard an unfinished one",
     r"\i FILE, \o [FILE]": "run a file; send results to a file",
+    r"\ir FILE": "run a file that is beside the running script",
     r"\copy": "copy a table to or from a CSV file",
     r"\s": "show the last statements",
     r"\echo TEXT, \! LINE": "print a text; run a shell command",
@@ -90,7 +93,8 @@ TOPICS = {
     "backslash": Topic(
         r"psql's commands, such as \d and \x",
         rows=_BACKSLASH,
-        text="MySQL's SHOW TABLES, DESCRIBE and USE work, too.",
+        text=r"Unlike in psql, there are no variables, and \g ends a statement only at the prompt. "
+        "MySQL's SHOW TABLES, DESCRIBE and USE work, too.",
     ),
     "sandbox": Topic("break and repair the nodes of this sandbox", ("Sandbox",)),
 }

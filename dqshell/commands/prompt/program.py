@@ -10,7 +10,7 @@ from ...sql.script_file import open_script
 from ...system.environment import Reader
 from ...system.interrupts import look, sleep, wait_for_end
 from ..framework.call import Quit
-from ..framework.dot_command import Shell, dot_command, named, on_off
+from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
 from .queries import last_statement
 
@@ -122,6 +122,17 @@ def _read(shell: Shell, path: str) -> bool:
       .read people.sql
       .read '|zcat people.sql.gz'
     """
+    if path == "-":
+        raise no_standard_input(".read")
+    try:
+        return _run_script(shell, path)
+    except Quit:
+        if shell.left_with is None:
+            shell.console.caveat(f"{path} ends the whole run; sqlite3 and psql would leave only that file")
+        raise
+
+
+def _run_script(shell: Shell, path: str) -> bool:
     if not path.startswith("|"):
         with open_script(path) as file:
             return shell.run_lines(file, path)

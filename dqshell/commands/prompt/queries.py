@@ -49,7 +49,10 @@ def find(name: str, preferences: Preferences) -> str:
 def save(name: str, sql: str) -> Path:
     """Save a query, and return the path of its file. Raises InterfaceError."""
     if not _NAME.fullmatch(name):
-        raise InterfaceError(f"{name!r}: a query's name can have only letters, digits, - and _")
+        raise InterfaceError(
+            f"{name!r}: a query's name can have only letters, digits, - and _",
+            advice="Unlike in sqlite3, .save saves a statement. To save the database, use .backup FILE.",
+        )
     path = directory() / f"{name}.sql"
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -205,7 +205,7 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
     """Save a statement under a name.
 
     Without STATEMENT, the last statement is saved. Each goes to its own file in ~/.local/share/dqshell/queries. To run
-    it, type .run NAME.
+    it, type .run NAME. Unlike in sqlite3, this does not save the database: .backup does.
 
     Examples:
       .save busy
@@ -214,7 +214,7 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
     sql = statement or queries.last_statement(shell)
     if not sql:
         raise InterfaceError("there is no last statement to save")
-    shell.console.notice(f"saved in {queries.save(name, sql)}")
+    shell.console.notice(f"the statement was saved in {queries.save(name, sql)}; .backup saves the database")
 
 
 @_command("run [QUERY] [ARGUMENT...]")

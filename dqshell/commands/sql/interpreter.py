@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from copy import copy
 from typing import TYPE_CHECKING, BinaryIO
 
 from ...driver import Session, Value
@@ -83,6 +82,7 @@ class Interpreter:
         self._commands = commands
         self.is_guarded = True  # whether to warn of statements that would break a running Kubernetes
         self._guard = Guard(console)
+        self.script = ""  # the path of the innermost script, if it has one
         self._depth = 0  # level of nested scripts
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
@@ -168,10 +168,12 @@ class Interpreter:
             raise InterfaceError(f"{name}: scripts are nested more than {_MAX_DEPTH} deep")
         self._depth += 1
         self._input = lines
+        outer, self.script = self.script, name
         try:
             return self._run(self._read_with_progress(lines, name), name)
         finally:
             self._input = ()
+            self.script = outer
             self._depth -= 1
 
     def _read_with_progress(self, lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
@@ -333,10 +335,13 @@ class Interpreter:
 
     def _run_command(self, text: str) -> bool:
         if text[0] == "\\":
-            return self._run_psql_command(text)
-        from ..framework.dot_command import find
+            from ..prompt.psql import find_psql
 
-        command, words = find(self.commands, text)
+            command, words = find_psql(text)
+        else:
+            from ..framework.dot_command import find
+
+            command, words = find(self.commands, text)
         # The rest of a resumed script needs its settings, and the item to resume from may be in a nested script.
         sets_or_reads = command.sets or command.name == "read"
         if self.was_run() and not sets_or_reads:
@@ -346,18 +351,6 @@ class Interpreter:
         if self.options.echo:
             self.console.line(text)
         return command.run(self, words)
-
-    def _run_psql_command(self, text: str) -> bool:
-        """Run the translation of a backslash command. Settings that it changes only for its result are restored."""
-        from ..prompt.other_shells import from_psql, lasts
-
-        settings = self.console.settings
-        if not lasts(text):
-            self.console.settings = copy(settings)
-        try:
-            return self._run_instead(from_psql(self, text))
-        finally:
-            self.console.settings = settings
 
     def execute(self, sql: str, params: Sequence[Value] | None = None, behind: Sequence[Item] = ()) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.

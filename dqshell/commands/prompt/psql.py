@@ -1,0 +1,305 @@
+"""psql's backslash commands. Each does what it does there, or says that it does not."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from copy import copy
+from fnmatch import fnmatchcase
+from functools import partial
+
+from ...errors import InterfaceError
+from ...output.output_file import OutputFile
+from ...render.renderer import Page
+from ...sql.description import COLUMNS, Description, relations
+from ...sql.schema import in_columns, schema_of
+from ...sqltext.quoting import fold
+from ...sqltext.schema import MAIN_AND_TEMP
+from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
+from ..framework.words import on_or_off
+from .other_shells import columns_query
+from .psql_words import path_of, plain, psql_words, schema_and_name
+from .queries import last_statement
+
+_HELP = ".help backslash lists psql's commands that work."
+_FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
+
+
+class PsqlCommand(DotCommandSpec):
+    """Its name begins with the backslash."""
+
+    def words(self, rest: str) -> list[str]:
+        if self.kinds == ["LINE"] or (self.kinds == ["FILE"] and rest.startswith("|")):
+            return [rest] if rest else []
+        return psql_words(rest.rstrip("; "))
+
+    def misused(self) -> InterfaceError:
+        usage = f"{self.name} {self.arguments}".rstrip()
+        return InterfaceError(f"usage: {usage}", advice="Other forms that psql may have are not supported.")
+
+
+_COMMANDS: dict[str, PsqlCommand] = {}
+
+
+def find_psql(line: str) -> tuple[DotCommandSpec, list[str]]:
+    """Find the command in a line that begins with a backslash, and split its arguments. Raises InterfaceError."""
+    name, *rest = line.split(maxsplit=1)
+    command = _COMMANDS.get(name[1:].rstrip(";+S"))  # + and S ask psql for more details, and for its own tables
+    if command is None:
+        raise InterfaceError(f"{name} is unknown here", advice=_HELP)
+    return command, command.words("".join(rest))
+
+
+def _command(names: str, arguments: str = "", offline: bool = False, sets: bool = False) -> Callable[[Action], Action]:
+    def declare(action: Action) -> Action:
+        for name in names.split():
+            _COMMANDS[name] = PsqlCommand(f"\\{name} {arguments}", "", action, offline=offline, sets=sets)
+        return action
+
+    return declare
+
+
+def _dot(name: str, shell: Shell, *words: str) -> bool:
+    return shell.commands[name].run(shell, words)
+
+
+_command("? h help", "[TOPIC]", offline=True)(partial(_dot, "help"))
+_command("!", "LINE", offline=True)(partial(_dot, "shell"))
+_command("conninfo", offline=True)(partial(_dot, "show"))
+_command("e edit")(partial(_dot, "edit"))
+_command("l list", offline=True)(partial(_dot, "databases"))
+_command("q quit", "[CODE]", offline=True)(partial(_dot, "quit"))
+_command("r reset", offline=True)(lambda shell: None)  # only the prompt can have an unfinished statement to discard
+_command("s", "[N]", offline=True)(partial(_dot, "last"))
+
+
+@_command("c connect", "[DATABASE]", sets=True)
+def _connect(shell: Shell, database: str = "-") -> None:
+    if "=" in database or "://" in database:
+        raise InterfaceError(r"\c takes no connection string, only a database", advice=".connect takes an address.")
+    _dot("use", shell, shell.session.database if database == "-" else plain(database))
+
+
+# What the database contains.
+
+
+def _names(shell: Shell, kind: str, pattern: str) -> list[str]:
+    schema, name = schema_and_name(pattern)
+    usual = MAIN_AND_TEMP if shell.session.temporary.are_there else "main"
+    wildcards = fold(name).replace("[", "[[]").replace("%", "*")
+    names = [entry.name for entry in schema_of(shell.session, schema or usual).objects(kind)]
+    found = [name for name in names if fnmatchcase(fold(name), wildcards)]
+    if kind == "table":
+        found = [name for name in found if not name.startswith("sqlite_")]
+    if not found:
+        _tell(shell, f"no {kind} has a name like {pattern}")
+    return sorted(found)
+
+
+def _list(kind: str, shell: Shell, pattern: str = "*") -> None:
+    for line in in_columns(_names(shell, kind, pattern)):
+        shell.console.line(line)
+
+
+_command("dt", "[PATTERN]")(partial(_list, "table"))
+_command("di", "[PATTERN]")(partial(_list, "index"))
+
+
+@_command("dv", "[PATTERN]")
+def _views(shell: Shell, pattern: str = "*") -> None:
+    _show(shell, ["name"], [(name,) for name in _names(shell, "view", pattern)])
+
+
+def _show(shell: Shell, columns: Sequence[str], rows: Page) -> None:
+    r"""Show rows as those of a statement, although there is none that \g could repeat."""
+    renderer = shell.console.renderer()
+    renderer.columns(columns)
+    renderer.rows(rows)
+    renderer.finish()
+
+
+@_command("dp z", "[PATTERN]")
+def _privileges(shell: Shell, pattern: str = "*") -> None:
+    shell.console.notice("dqlite has no privileges: whoever can connect may read and change every table")
+    _dot("tables", shell, schema_and_name(pattern)[1].replace("*", "%"))
+
+
+@_command("d", "[PATTERN]")
+def _describe(shell: Shell, pattern: str = "") -> None:
+    """Show people what psql shows them. Programs get the columns and the names of the indexes."""
+    if not pattern:
+        _dot("tables", shell)
+        return
+    console = shell.console
+    for relation in relations(shell.session, schema_and_name(pattern)[1]):
+        if not console.is_for_a_person:
+            result = shell.session.run(columns_query(relation.name))
+            _show(shell, result.columns or [], result.fetchall())
+            _dot("indexes", shell, relation.name)
+            continue
+        description = Description(shell.session, relation)
+        console.line(f"{relation.kind} {relation.name}")
+        if description.columns:
+            console.show(COLUMNS, description.columns)
+        for title, lines in description.facts.items():
+            console.line(f"{title}:")
+            for line in lines:
+                console.line(f"  {line}")
+
+
+# Input and output.
+
+
+@_command("i include", "FILE", sets=True)
+def _include(shell: Shell, file: str) -> bool:
+    return _dot("read", shell, path_of(file))
+
+
+@_command("ir include_relative", "FILE", sets=True)
+def _include_relative(shell: Shell, file: str) -> bool:
+    path = path_of(file)
+    if path != "-" and not path.startswith("|") and not shell.script.startswith("|"):
+        path = os.path.join(os.path.dirname(shell.script), path)
+    return _dot("read", shell, path)
+
+
+@_command("o out", "[FILE]", sets=True)
+def _output(shell: Shell, file: str = "") -> None:
+    _dot("output", shell, "--", path_of(file))
+
+
+@_command("qecho", "[LINE]", offline=True)
+def _echo_with_results(shell: Shell, line: str = "") -> None:
+    try:
+        words = psql_words(line)
+    except InterfaceError as error:  # a text is not worth stopping a script for
+        shell.console.warning(f"{error.message}; the text is printed as it is")
+        words = line.split()
+    if line.split()[:1] == ["-n"]:
+        shell.console.line(" ".join(words[1:]), end="")
+    else:
+        shell.console.line(" ".join(words))
+
+
+@_command("echo", "[LINE]", offline=True)
+def _echo(shell: Shell, line: str = "") -> None:
+    with shell.console.diverted(None):
+        _echo_with_results(shell, line)
+
+
+@_command("copy", "[LINE]")
+def _copy(shell: Shell, line: str = "") -> None:
+    from .psql_copy import run_copy
+
+    before = shell.recent.last(1, shell.session.transaction)
+    try:
+        run_copy(shell, line)
+    finally:
+        last = shell.recent.last(1, shell.session.transaction)
+        if last != before and last[0].statement.reads:  # \g repeats the user's statement, not this query
+            shell.recent.forget(last[0].statement.sql)
+
+
+# The last statement again.
+
+
+def _last_sql(shell: Shell) -> str:
+    sql = last_statement(shell)
+    if not sql:
+        raise InterfaceError("there is no last statement")
+    return sql
+
+
+@_command("g", "[FILE]")
+def _go(shell: Shell, file: str = "") -> None:
+    if file.startswith("("):
+        raise _COMMANDS["g"].misused()
+    sql = _last_sql(shell)
+    if not file:
+        shell.execute(sql)
+        return
+    with shell.console.diverted(None if file == "-" else OutputFile(path_of(file))):
+        shell.execute(sql)
+
+
+@_command("gx", "[FILE]")
+def _go_expanded(shell: Shell, file: str = "") -> None:
+    settings = copy(shell.console.settings)
+    settings.mode = "vertical"
+    with shell.console.formatted(settings):
+        _go(shell, file)
+
+
+@_command("watch", "[SECONDS]")
+def _watch(shell: Shell, seconds: str = "2") -> None:
+    _dot("watch", shell, seconds, _last_sql(shell))
+
+
+# Settings.
+
+
+def _tell(shell: Shell, message: str) -> None:
+    """Answer somebody who types."""
+    if not shell.reads_script:
+        shell.console.notice(message)
+
+
+@_command("timing", "[on|off]", sets=True)
+def _timing(shell: Shell, flag: str = "") -> None:
+    shell.options.timer = on_off(flag) if flag else not shell.options.timer
+    _tell(shell, f"timing is {on_or_off(shell.options.timer)}; the line below each result has the time in any case")
+
+
+@_command("x", "[on|off|auto]", sets=True)
+def _expanded(shell: Shell, flag: str = "") -> None:
+    console, settings = shell.console, shell.console.settings
+    was_on = settings.mode == "vertical"
+    state = flag.lower()
+    if state != "auto":
+        state = on_or_off(on_off(flag) if flag else not was_on)
+    if not was_on:
+        settings.unexpanded = settings.mode
+    settings.mode = settings.unexpanded or ("auto" if console.on_terminal else "list")
+    if state == "on":
+        settings.mode = "vertical"
+    elif state == "off" and settings.mode == "auto":
+        settings.mode = "table"
+    elif state == "auto" and console.on_terminal:
+        settings.mode = "auto"
+    _tell(shell, f"expanded display is {state}")
+
+
+@_command("set", "[NAME] [VALUE...]", sets=True)
+def _set(shell: Shell, name: str = "", *value: str) -> None:
+    if not name:
+        _dot("show", shell)
+    elif name == "ON_ERROR_STOP":
+        _dot("bail", shell, "".join(value) or "on")
+    else:
+        raise InterfaceError(
+            f"{name} is unknown here: of psql's variables, dqshell has only ON_ERROR_STOP",
+            advice=".parameter gives values to statements, and .set lists the settings.",
+        )
+
+
+@_command("unset", "NAME", sets=True)
+def _unset(shell: Shell, name: str) -> None:
+    _set(shell, name, "off")
+
+
+@_command("pset", "[NAME] [VALUE]", sets=True)
+def _pset(shell: Shell, *words: str) -> None:
+    match words:
+        case []:
+            _dot("show", shell)
+        case ["null", text]:
+            _dot("nullvalue", shell, plain(text))
+        case ["format", name]:
+            mode = next((ours for theirs, ours in _FORMATS.items() if theirs.startswith(name.lower())), name)
+            shell.console.settings.set_mode(mode, options={"wrap": 0} if shell.console.on_terminal else {})
+        case ["pager", flag]:
+            _dot("set", shell, "pager", on_or_off(on_off(flag)))
+        case ["expanded" | "x", *flags]:
+            _expanded(shell, *flags)
+        case _:
+            raise InterfaceError(f"\\pset {' '.join(words)} is unknown here", advice=_HELP)

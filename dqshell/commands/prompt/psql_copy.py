@@ -1,0 +1,126 @@
+r"""Carry out psql's \copy."""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import nullcontext
+
+from ...driver.bulk.insert import SIZE
+from ...errors import Cancelled, Error, InterfaceError, Interrupted, Refused, interrupted_behind
+from ...files.importing.delimited import DelimitedRecords, Separators
+from ...files.importing.loading import Loading
+from ...files.importing.rows import RowMaker
+from ...files.importing.source import ImportSource
+from ...files.importing.table import TargetTable
+from ...output.console import Console
+from ...output.output_file import OutputFile
+from ...render.settings import Settings
+from ...sqltext.patterns import CLOSED_STRING
+from ...sqltext.quoting import quoted, unquoted
+from ...system.shell_command import shell_command
+from ...wording import counted
+from ..framework.dot_command import Shell, no_standard_input
+from .psql_words import path_of, schema_and_name
+
+# Other options do not match, because ignoring them would change the data.
+_ARGUMENTS = rf"""(?isx)
+    (?P<source> \(.*\) | (?:\w+\.)?"[^"]+" | (?![\w.]+\()\S+ ) \s+ (?P<direction>from|to) \s+
+    (?P<file> {CLOSED_STRING} | \S+ )
+    (?: [\s(),]+ (?: with | format | text | encoding\s+'?utf-?8'? | (?P<csv>csv)
+                   | header\s+(?:false|off|0) | (?P<header>header)(?:\s+(?:true|on|1))?
+                   | delimiter\s+(?:as\s+)?e?'(?P<delimiter>.|\\t)' | quote\s+'"' )
+    )* [\s);]*"""
+
+# As in psql, the direction decides which stream is meant. The first ones follow \o.
+_RESULTS = ("stdin", "stdout")
+_STREAMS = (*_RESULTS, "pstdin", "pstdout", "-", "'-'")
+
+
+def run_copy(shell: Shell, arguments: str) -> None:
+    copy = re.fullmatch(_ARGUMENTS, arguments.rstrip("; "))
+    if copy is None or not (copy["csv"] or copy["delimiter"] in (None, "\t", "\\t")):  # only csv has another delimiter
+        raise InterfaceError(
+            r"usage: \copy TABLE from|to FILE [csv [delimiter 'CHAR']] [header]",
+            advice=f"psql's other options are not supported. `{shell_command('dqshell', 'import')}` and "
+            f"`{shell_command('dqshell', 'export')}` have more.",
+        )
+    settings = Settings("csv" if copy["csv"] else "tsv")
+    settings.separator = (copy["delimiter"] or ",").replace("\\t", "\t")
+    settings.row_separator = "\n"
+    settings.headers = bool(copy["header"])
+    settings.lossless = settings.headers or bool(copy["csv"])
+    with shell.console.formatted(settings):
+        if copy["direction"].lower() == "to":
+            _copy_to(shell, copy["source"], copy["file"])
+        elif copy["file"].lower() in _STREAMS:
+            raise no_standard_input(r"\copy")
+        else:
+            _copy_from(shell, copy["source"], _path(copy["file"]))
+
+
+def _path(word: str) -> str:
+    return path_of(unquoted(word) if word.startswith("'") else word)
+
+
+def _copy_to(shell: Shell, source: str, file: str) -> None:
+    if source.startswith("("):
+        sql = source[1:-1]
+    else:
+        schema, name = schema_and_name(source)
+        sql = f"SELECT * FROM {TargetTable(shell.session, unquoted(name), schema).sql}"
+    if file.lower() in _RESULTS:
+        shell.execute(sql)
+        return
+    with shell.console.diverted(None if file.lower() in _STREAMS else OutputFile(_path(file))):
+        shell.execute(sql)
+
+
+def _copy_from(shell: Shell, target: str, path: str) -> None:
+    session, console = shell.session, shell.console
+    if console.settings.mode != "csv":
+        raise InterfaceError(
+            "only csv can be copied from here",
+            advice=shell_command("dqshell", "import", "--table", target, "--", session.database, path),
+        )
+    if session.readonly:
+        raise Refused(r"\copy refused: this session is read-only")
+    schema, name = schema_and_name(target)
+    table = TargetTable(session, name, schema)
+    if session.is_missing() or table.columns() is None:
+        console.warning(f"there is no table {name}; unlike psql, dqshell creates it, and line 1 names its columns")
+        shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
+        return
+    loading = Loading(table, int(console.settings.headers), None)
+    is_in_transaction = session.transaction.in_progress
+    with ImportSource.open(path) as source:
+        # A large transaction would block all other writers, and endangers a node if the leader changes.
+        is_atomic = is_in_transaction or (os.path.isfile(path) and source.total <= SIZE)
+        if not is_atomic:
+            console.notice("unlike psql, dqshell commits a large file or a pipe in batches")
+        with session.atomic(write=True) if is_atomic else nullcontext():
+            try:
+                _load(loading, table, source, console)
+            except (Error, Cancelled) as cause:
+                raise _failure(cause, loading, is_atomic) from None
+    if not is_in_transaction:
+        shell.position.if_interrupted = lambda: interrupted_behind(r"\copy")
+    if not shell.reads_script:
+        console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {name}")
+
+
+def _load(loading: Loading, table: TargetTable, source: ImportSource, console: Console) -> None:
+    """Unlike `import`, this guesses nothing. Unlike `.import`, it knows NULL, and stops at a bad record."""
+    columns = table.ordinary_columns() or []
+    records = DelimitedRecords(source, Separators(console.settings.separator))
+    records.has_nulls = True
+    rows = RowMaker(records, columns, "csv", None, table.required)
+    rows.skip(loading.skipped)
+    loading.run(rows, source, console, columns=[quoted(name) for name, _ in columns], is_view=table.is_view)
+
+
+def _failure(cause: Error | Cancelled, loading: Loading, is_atomic: bool) -> Error:
+    error = cause if isinstance(cause, Error) else Interrupted("interrupted")
+    if loading.bulk is not None and loading.bulk.stopped_at is not None:
+        error = error.amended(context=f"line {loading.bulk.stopped_at.line} of the file")
+    return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)
