@@ -27,7 +27,8 @@ class Administrator:
 
     force      ignore safety checks
     view       the latest look at the cluster
-    done       descriptions of all changes so far
+    done       descriptions of all changes so far, as they were planned
+    taken      the steps of plans, as they were really done
     is_proven  False if a node is given up although no quorum check has shown that the other voters can commit
     """
 
@@ -38,6 +39,7 @@ class Administrator:
         self.force = force
         self.view = View([])
         self.done: list[str] = []
+        self.taken: list[str] = []
         self.is_proven = True
 
     def survey(self, patient: bool = False) -> View:
@@ -88,7 +90,9 @@ class Administrator:
 
     def perform(self, plan: Plan) -> None:
         """Carry out a plan. Raises as `change.carry_out` does."""
-        if not carry_out(plan, self.target, self.listener, force=self.force, policy=self.policy):
+        if not carry_out(
+            plan, self.target, self.listener, force=self.force, policy=self.policy, note=self.taken.append
+        ):
             self.is_proven = False
         self.done += map(str, plan.steps)
 

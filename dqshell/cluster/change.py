@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from time import monotonic
 
 from ..driver import VOTER, Listener
@@ -25,10 +25,17 @@ _log = Logger(__name__)
 
 
 def carry_out(
-    plan: Plan, target: Target, listener: Listener, *, force: bool = False, policy: Policy | None = None
+    plan: Plan,
+    target: Target,
+    listener: Listener,
+    *,
+    force: bool = False,
+    policy: Policy | None = None,
+    note: Callable[[str], object] = str,
 ) -> bool:
     """Do all steps. Each may take `target.wait` seconds, or longer if nodes that were asked in time take longer to
     answer. The listener hears about each step. Returns False if a quorum check failed, and `force` went on without it.
+    `note` gets each step as it was really done, because another node than the planned one may take the leadership.
 
     Raises Refused before the first step if it has become dangerous (unless `force`), and PartlyDone before a later one;
     OperationalError if the leader rejected a request; TimedOut; NoLeader; OutcomeUnknown if the result of a step cannot
@@ -48,6 +55,7 @@ def carry_out(
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
         _log.info("step %d is done: %s", number + 1, result)
+        note(result)
         listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
 
@@ -89,7 +97,7 @@ class _StepRunner:
         except Refused as error:
             if not self._force:
                 raise
-            self._listener.notice(f"forced, although {step.failure}")
+            self._listener.warning(f"forced, although {step.failure}")
             self._listener.detail(error.advice)
         self.is_proven = False
         return f"{self._move_leadership(step)} leads"

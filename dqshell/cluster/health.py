@@ -14,13 +14,13 @@ from .findings import Findings
 from .node import Node, View
 from .quorum import Member, Standing
 
-GREEN, DEGRADED, NO_QUORUM = "green", "degraded", "no quorum"
+GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 SOON = 30.0  # days before its expiry when a certificate causes a warning
 
 
 class Health:
-    """The health of a cluster. `state`: green, degraded or no quorum. `problems` explain why it is not green;
-    `warnings` could become problems.
+    """The health of a cluster. `state`: green, degraded, no quorum, or unknown if no member answers. `problems`
+    explain why it is not green; `warnings` could become problems.
 
     `leader`: the address of a node that says it leads. `is_confirmed`: whether a majority of the voters agrees.
     `named_leader`: the leader that a majority names, even if this machine cannot reach it.
@@ -44,6 +44,7 @@ class Health:
         self.standing = _standing(view, proof)
         self._numbers = _numbers(view, self.standing)
         self._may_have_quorum = self.standing.works or _quorum_is_unknown(view)
+        self._is_known = view.authority is not None
         self._names: Mapping[str, str] = {}
 
         self._problems = list(_problems(view, max_latency, leaderless))
@@ -64,6 +65,8 @@ class Health:
 
     @property
     def state(self) -> str:
+        if not self._is_known:
+            return UNKNOWN
         if not self._may_have_quorum:
             return NO_QUORUM
         return DEGRADED if self._problems else GREEN

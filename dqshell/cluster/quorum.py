@@ -102,6 +102,11 @@ class Standing:
         return self.tolerates >= 0
 
     @property
+    def numbers(self) -> dict[str, int]:
+        """The numbers by the names that scripts know."""
+        return {"voters": self.voters, "online": self.online, "quorum": self.quorum, "tolerates": self.tolerates}
+
+    @property
     def counts(self) -> str:
         """Only the numbers."""
         return f"{counted(self.voters, 'voter')}, {self.online} online, quorum {self.quorum}"

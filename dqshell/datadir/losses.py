@@ -15,6 +15,7 @@ from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
 from .inspect import age, only_in
 
 _SHOWN = 5  # lines of one kind
+NOTHING_LOST = "lost: nothing"
 
 
 def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirectory]]) -> list[str]:
@@ -49,9 +50,11 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
 
     ids = {id for id, _ in directories.values()}
     if is_complete and not lost and len(whole) > 1:
-        lost.append("lost: nothing that was committed, unless segments were deleted: a majority of the voters was read")
+        lost.append(
+            f"{NOTHING_LOST} that was committed, unless segments were deleted: a majority of the voters was read"
+        )
     elif is_complete and not lost:
-        lost.append("lost: nothing that these files hold")
+        lost.append(f"{NOTHING_LOST} that these files hold")
         lost.append("unknown: whether a last segment was deleted, which leaves no trace")
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):

@@ -1,12 +1,13 @@
-"""Gather all that `health` judges, and show the verdict."""
+"""Gather all that `health` judges, and put the verdict into words or a row."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..cluster import drains
 from ..cluster.findings import Findings
-from ..cluster.health import GREEN, Health
+from ..cluster.health import GREEN, UNKNOWN, Health
 from ..cluster.kept_connections import reusing_connections
 from ..cluster.lookup import look_at_all
 from ..cluster.node import View
@@ -148,38 +149,30 @@ def _prove(context: Context, view: View) -> Findings:
     return proof
 
 
-def show_in_words(console: Console, checked: Checked) -> None:
+def in_words(checked: Checked) -> Iterator[str]:
     health = checked.health
-    console.paragraph(health.summary)
-    for text in health.problems:
-        console.paragraph(f"problem: {text}")
-    for text in health.warnings:
-        console.paragraph(f"warning: {text}")
-    for text in checked.unchecked:
-        console.paragraph(f"not checked: {text}")
+    yield health.summary
+    yield from (f"problem: {text}" for text in health.problems)
+    yield from (f"warning: {text}" for text in health.warnings)
+    yield from (f"not checked: {text}" for text in checked.unchecked)
     if checked.proof is not None and len(checked.proof.heard) > 1:
-        console.line(
-            f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
-        )
+        yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     if checked.write_time is not None:
-        console.line(f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms")
+        yield f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms"
 
 
-def show_as_row(console: Console, checked: Checked) -> None:
-    """Show the result in the chosen format. Scripts depend on the keys and their order."""
+def as_row(checked: Checked) -> dict[str, object]:
+    """Scripts depend on the keys and their order."""
     health = checked.health
+    numbers = health.standing.numbers
     answering = [node for node in checked.view.nodes if node.is_online and node.role is not None]
-    facts = {
+    return {
         "state": health.state,
         "leader": health.leader or health.named_leader,
-        "voters": health.standing.voters,
-        "online": health.standing.online,
-        "quorum": health.standing.quorum,
-        "tolerates": health.standing.tolerates,
+        **(dict.fromkeys(numbers) if health.state == UNKNOWN else numbers),
         "problems": health.problems,
         "warnings": health.warnings,
         "unchecked": checked.unchecked,
         "drained": [node.address for node in answering if node.is_drained],
         "needs_restart": [node.address for node in answering if node.restart_reason],
     }
-    console.show(list(facts), [list(facts.values())])

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
 
-from ..cluster.health import GREEN, Health
+from ..cluster.health import GREEN, UNKNOWN, Health
 from ..cluster.node import View
 from ..cluster.product_health import ProductFindings
 from ..datadir.data_places import find_data
@@ -88,11 +88,14 @@ def _cluster_gauges(health: Health) -> Iterator[Gauge]:
     yield _plain_gauge(
         "has_leader", "Whether a majority of the voters names the leader.", health.named_leader is not None
     )
-    yield _plain_gauge("voters", "Members that vote.", standing.voters)
+    is_known = health.state != UNKNOWN
+    if is_known:
+        yield _plain_gauge("voters", "Members that vote.", standing.voters)
     yield _plain_gauge("voters_online", "Voters that answer and name the leader.", standing.online)
-    yield _plain_gauge(
-        "failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates
-    )
+    if is_known:
+        yield _plain_gauge(
+            "failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates
+        )
 
 
 def _node_gauges(view: View) -> Iterator[Gauge]:

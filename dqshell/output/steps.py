@@ -9,6 +9,9 @@ from .console import Console
 
 def show_steps(console: Console, done: str, steps: Sequence[str]) -> None:
     """Say what was done, and what the user has to do next."""
-    console.line(f"{done}; now do this:")
-    for number, step in enumerate(steps, 1):
-        console.line(f"{number}. {step}")
+    for line in step_lines(done, steps):
+        console.line(line)
+
+
+def step_lines(done: str, steps: Sequence[str]) -> list[str]:
+    return [f"{done}; now do this:", *(f"{number}. {step}" for number, step in enumerate(steps, 1))]

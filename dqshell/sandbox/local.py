@@ -193,6 +193,11 @@ class Sandbox(SandboxRecord):
             for node in self.nodes
         ]
 
+    def states(self) -> dict[int, str]:
+        """The state of each node's process, by the node's number. No node is asked."""
+        pids = processes.find(self.directory)
+        return {node.number: _state_of(node, pids.get(node.home)) for node in self.nodes}
+
     def kill(self, number: int) -> None:
         """Kill a node with SIGKILL, like a crash or a power cut. Also works on a paused node."""
         self._end(number, signal.SIGKILL)

@@ -126,7 +126,7 @@ def test_failures_are_told_one_after_the_other(fresh_cluster: ClusterFactory) ->
     cluster.kill(leader)
     cluster.kill(second)
     stdout, code = health(cluster)
-    assert (stdout.splitlines()[0], code) == ("no quorum: no node answers", 3)
+    assert (stdout.splitlines()[0], code) == ("unknown: no node answers", 3)
 
 
 def test_a_write_is_proved_and_leaves_nothing_behind(cluster: Sandbox, database: str) -> None:

@@ -63,10 +63,10 @@ def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
     silent.kill(1)
     silent.nodes[0].id = silent.nodes[0].role = None
     assert str(Health(View(silent.nodes), {}, None)) == (
-        "no quorum: no node answers; n1.invalid:1 does not answer: cannot connect: connection refused"
+        "unknown: no node answers; n1.invalid:1 does not answer: cannot connect: connection refused"
     )
     new = voters(1).stranger("n9.invalid:1")
-    assert str(Health(View([new]), {}, None)) == Facts("no quorum: no node", "cluster")
+    assert str(Health(View([new]), {}, None)) == Facts("unknown: no node", "cluster")
 
 
 def test_an_election_is_a_problem() -> None:

@@ -42,7 +42,7 @@ def test_what_became_of_the_statement_is_said(code: str, condition: str, outcome
 def test_the_list_has_every_code() -> None:
     lines = within("errors").stdout.splitlines()
     listed = [int(line.split()[0]) for line in lines if line.startswith("  ")]
-    assert listed == [*EXIT_CODE_MEANINGS, *known_codes()]
+    assert listed == [*EXIT_CODE_MEANINGS, 141, *known_codes()]
 
 
 @pytest.mark.parametrize("code", ["abc", "-1", "99999999", "125"])

@@ -15,7 +15,7 @@ from ...cluster.catch_up import about_test_write, why_unsafe
 from ...cluster.drain_marker import DrainMarker
 from ...cluster.drains import DrainRecord
 from ...cluster.known_databases import is_there
-from ...cluster.plan import AssignStep, Plan
+from ...cluster.plan import AssignStep, Members, Plan
 from ...cluster.quorum import Member, Standing
 from ...cluster.rolling.resume import give_up, stopped_at
 from ...cluster.rolling.state import Phase, RunState, is_running
@@ -26,8 +26,9 @@ from ...system.shell_command import shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.operator import Operator, member, no_proof_option
-from ..framework.options import change_options, format_option
+from ..framework.options import change_options
 from ..framework.parsing import Command, Kind
+from ..framework.result import Result
 
 _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 
@@ -37,8 +38,7 @@ _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 @change_options
 @click.option("--strict", is_flag=True, help="exit with 7 unless NODE can go down and all other members are in service")
 @no_proof_option
-@format_option
-def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool, format: str | None) -> None:
+def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
     its place, if there is one. In LXD, MicroK8s and similar applications, the roles are left to the application.
 
@@ -70,23 +70,32 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool, format: str 
         reboot_gate.check_that_it_is_proven(operator, node)
     _warn_of_offline_members(operator, node)
     uncertain = _warn_of_uncertain_voters(operator, plan)
+    is_marked = node.marker is not None or (node.drained and not node.answers)
+    marking = [] if is_marked else [f"mark {node.address} as drained"]
     if operator.dry_run:
-        return
+        planned = [one.changed(drained=True) if one.id == node.id else one for one in plan.after]
+        return _drain_result(operator, node, [*marking, *plan.steps], members, planned, is_proven=False)
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online
     if plan.steps or (lowers_tolerance and operator.console.environment.interactive):
         operator.console.confirm(f"Drain {node.address}")
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
-    if format is None:
-        operator.console.paragraph(
-            f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}"
-        )
-        return
-    now = result.standing
-    columns = ("node", "proven", "voters", "online", "quorum", "tolerates")
-    operator.console.show(
-        columns, [(node.address, result.is_proven, now.voters, now.online, now.quorum, now.tolerates)]
-    )
+    text = f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}"
+    steps = [*marking, *operator.taken]
+    return _drain_result(operator, node, steps, members, operator.known_members(), text, is_proven=result.is_proven)
+
+
+def _drain_result(
+    operator: Operator,
+    node: Member,
+    steps: Sequence[object],
+    before: Members,
+    after: Members,
+    *text: str,
+    is_proven: bool,
+) -> Result:
+    fields = {"node": node.address, "proven": is_proven, **Standing(after).numbers}
+    return operator.result(*text, steps=steps, before=before, after=after, **fields).with_columns(*fields).wrapped()
 
 
 def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) -> Plan:
@@ -162,7 +171,7 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 @click.argument("node", type=Kind("NODE"))
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @change_options
-def undrain(call: Call, wanted: str, database: str | None = None) -> None:
+def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
     the roles that `drain` has changed, and waits until the node has caught up. Run it on the machine where you ran
     `drain`. If a rolling restart has stopped at NODE, this gives that run up.
@@ -189,8 +198,11 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> None:
     _show_undrain(operator, back, tested)
     if stopped is not None:
         operator.tell("this gives up the rolling restart that has stopped here; the next one starts over")
+    was_drained = back.marker is not None or back.record is not None or stopped is not None
+    unmarking = [f"take {node.address} back into service"] if was_drained else []
     if operator.dry_run:
-        return
+        steps = [*back.plan.steps, *unmarking]
+        return operator.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
     if back.plan.steps or tested is not None:
         operator.console.confirm(f"Undrain {node.address}")
     back.carry_out(operator, tested, awaits_application=not back.is_early and not operator.force)
@@ -198,7 +210,8 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> None:
         give_up(stopped, back.is_early)
     if back.record is not None:
         _report_what_is_unknown(operator, back.record, back, database)
-    operator.conclude(_result_of(operator, back))
+    caught_up = back.has_caught_up or None  # otherwise it was not checked
+    return operator.conclude(_result_of(operator, back), members, *unmarking, node=node.address, caught_up=caught_up)
 
 
 def _result_of(operator: Operator, back: Undrain) -> str:

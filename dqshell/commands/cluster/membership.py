@@ -21,7 +21,7 @@ from ...errors import ConfigurationError, InterfaceError, Refused
 from ..framework.call import Call
 from ..framework.catalog import plannable
 from ..framework.operator import Operator, member, no_proof_option
-from ..framework.options import change_options, connection_options, dry_run_option, show_options, yes_option
+from ..framework.options import change_options, dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
 
@@ -54,7 +54,7 @@ def identity(text: str) -> int:
 @click.argument("role", type=Kind("voter|standby|spare"))
 @change_options
 @no_proof_option
-def assign(call: Call, node: str, role: str, *, no_proof: bool) -> None:
+def assign(call: Call, node: str, role: str, *, no_proof: bool) -> Result:
     """Make NODE a voter, a standby or a spare. If NODE is the leader and stops being a voter, the leadership moves to
     another node first.
 
@@ -66,19 +66,19 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> None:
     new = _role(role)
     operator = call.operator()
     view, members = operator.members()
-    _assign(operator, members, member(view, members, node), new, no_proof)
+    return _assign(operator, members, member(view, members, node), new, no_proof)
 
 
-def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int, no_proof: bool = False) -> None:
+def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int, no_proof: bool = False) -> Result:
     plan = plans.assign(members, node, new)
     if not plan.steps:
-        operator.console.line(f"{node.address} is a {ROLE_NAMES[new]} already")
-        return
+        return operator.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
     operator.check("assign", node.address)
     plan = operator.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
-    if operator.carry_out(plan, question):
-        operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}")
+    if not operator.carry_out(plan, question):
+        return operator.planned(plan, node=node.address)
+    return operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, node=node.address)
 
 
 @click.command(cls=Command, changes=True)
@@ -86,7 +86,7 @@ def _assign(operator: Operator, members: Sequence[Member], node: Member, new: in
 @click.option("--id", type=Kind("ID"), help="the id of the new node; go-dqlite keeps it in info.yaml")
 @click.option("--role", type=Kind("voter|standby|spare"), help="the role of the new node  [default: spare]")
 @change_options
-def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
+def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result:
     """Add the node that runs at ADDRESS to the cluster, as a spare unless `--role` says otherwise.
 
     Examples:
@@ -108,13 +108,13 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
             advice=f"If that node is gone for good, remove {there.address} first.",
         )
     if there is not None:  # an earlier run may have ended between the two steps
-        _assign(operator, members, there, there.role if role is None else new)
-        return
+        return _assign(operator, members, there, there.role if role is None else new)
     _check_that_it_is_free(newcomer, view)
     plan = plans.add(members, number, address, new, newcomer.is_online)
-    if operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}"):
-        _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
-        operator.conclude(f"{address} is a {ROLE_NAMES[new]}")
+    if not operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}"):
+        return operator.planned(plan, node=address)
+    _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
+    return operator.conclude(f"{address} is a {ROLE_NAMES[new]}", members, node=address)
 
 
 def _look_at(address: str, operator: Operator) -> Node:
@@ -165,7 +165,7 @@ def _check_that_it_is_free(newcomer: Node, view: View) -> None:
 @click.argument("node", type=Kind("NODE"))
 @change_options
 @no_proof_option
-def remove(call: Call, node: str, *, no_proof: bool) -> None:
+def remove(call: Call, node: str, *, no_proof: bool) -> Result:
     """Remove NODE from the cluster. If NODE is the leader, the leadership moves to another node first.
 
     Before a voter is removed, a quorum check may move the leadership, to check that the remaining voters can commit.
@@ -177,15 +177,15 @@ def remove(call: Call, node: str, *, no_proof: bool) -> None:
     view, members = operator.members()
     found = view.find(node)
     if found.role is None:
-        operator.console.line(f"{found.address} is not a member")
-        return
+        return operator.planned(plans.Plan(members, []), f"{found.address} is not a member", node=found.address)
     leaving = member(view, members, node)
     operator.check("remove", leaving.address)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
     plan = operator.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
-    if operator.carry_out(plan, question):
-        _forget_drain(operator, leaving)
-        operator.conclude(f"{leaving.address} is no longer a member")
+    if not operator.carry_out(plan, question):
+        return operator.planned(plan, node=leaving.address)
+    _forget_drain(operator, leaving)
+    return operator.conclude(f"{leaving.address} is no longer a member", members, node=leaving.address)
 
 
 def _forget_drain(operator: Operator, node: Member) -> None:
@@ -199,8 +199,8 @@ def _forget_drain(operator: Operator, node: Member) -> None:
 @click.argument("node", type=Kind("NODE"))
 @click.argument("n", type=Kind("N"))
 @dry_run_option
-@connection_options
-def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
+@show_options
+def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:
     """Set the weight of NODE to N. When a new voter is needed, nodes with a lower weight are preferred. A node forgets
     its weight when it restarts.
 
@@ -216,16 +216,19 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
     found = _answering(call, node)
     number = int(n)
     if found.restart_reason:
-        console.notice(f"this also clears the warning that {found.address} must be restarted: {found.restart_reason}")
+        console.warning(f"this also clears the warning that {found.address} must be restarted: {found.restart_reason}")
+    steps = [f"set the weight of {found.address} to {number}"]
     if found.weight == number and not found.restart_reason:
-        console.line(f"{found.address} already has the weight {number}")
+        text, steps = f"{found.address} already has the weight {number}", []
     elif dry_run:
-        console.line(f"the weight of {found.address} changes from {found.weight} to {number}")
+        text = f"the weight of {found.address} changes from {found.weight} to {number}"
     else:
         with call.target.network.connect(found.address) as connection:
             connection.weight(number)
-            now = connection.describe().weight
-        console.line(f"{found.address} has the weight {now}; it was {found.weight}")
+            number = connection.describe().weight
+        text = f"{found.address} has the weight {number}; it was {found.weight}"
+    before, after = {"weight": found.weight}, {"weight": number}
+    return Result.change(text, steps=steps, dry_run=dry_run, before=before, after=after, node=found.address)
 
 
 @click.command(cls=Command)
@@ -259,7 +262,7 @@ def _answering(call: Call, wanted: str, lenient: bool = False) -> Node:
 @click.command(cls=Command)
 @click.argument("command", type=Kind("COMMAND"))
 @click.argument("argument", type=Kind("ARGUMENT"), nargs=-1)
-@connection_options
+@show_options
 def plan(call: Call, *words: str) -> None:
     """Show the steps that a command would take, and how many failures the cluster tolerates before and after. Nothing
     is changed. Exits with 7 if the command would be refused.
@@ -309,6 +312,7 @@ def transfer(
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned)
     console.confirm(text)
+    operator.warn_of_damage(plan.leader.address)  # --yes skips the question
     leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
     what = (
         f"no leader for {gap:.0f} ms"

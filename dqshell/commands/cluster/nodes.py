@@ -133,15 +133,16 @@ def health(
     cluster_label: str | None,
     format: str | None,
     quiet: bool,
-) -> ExitCode:
-    """Check whether the cluster is green, degraded or without a quorum, and list its problems.
+) -> Result | ExitCode:
+    """Check whether the cluster is green, degraded or without a quorum, and list its problems. If no member answers,
+    the state is "unknown": the cluster may work, although this machine does not reach it.
 
     The exit code is 0 if the cluster is healthy, even with warnings. It is 3 if there is no leader or it cannot be
     reached, and 6 for any other problem. If there is no leader, the command waits up to `--wait` seconds for an
     election.
 
-    For monitoring, `-q` prints a single line, `-f json` an object, and `-f prometheus` metrics for the textfile
-    collector of node_exporter.
+    For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
+    the textfile collector of node_exporter.
 
     A drained node and a mix of releases are only warnings. So a green cluster does not mean that a machine may reboot:
     ask `drain --strict` for that.
@@ -182,7 +183,7 @@ def health(
     if prove and call.readonly:
         raise Refused("--prove refused: it moves the leadership, and this session is read-only")
     try:
-        console, target = call.console, call.target
+        _, target = call.console, call.target
     except ConfigurationError as error:
         raise examination.with_local_causes(error, call) from None
 
@@ -191,10 +192,7 @@ def health(
         from ...monitoring.metrics import show_metrics
 
         show_metrics(call, checked, cluster_label)
-    elif format is not None:
-        health_check.show_as_row(console, checked)
-    elif quiet:
-        console.line(str(checked.health))
-    else:
-        health_check.show_in_words(console, checked)
-    return checked.exit_code(require_leader)
+        return checked.exit_code(require_leader)
+    row = health_check.as_row(checked)
+    text = [str(checked.health)] if quiet else list(health_check.in_words(checked))
+    return Result([row], list(row), text, wraps=not quiet, exit_code=checked.exit_code(require_leader))

@@ -8,15 +8,16 @@ from ...errors import Error, Refused
 from ...monitoring.report import Report
 from ...system.shell_command import GIVEN
 from ..framework.call import Call
-from ..framework.options import connection_options
-from ..framework.parsing import Command, Kind
+from ..framework.options import show_options
+from ..framework.parsing import DIRECTORY, Command
+from ..framework.result import Result
 
 
 @click.command(cls=Command)
-@click.option("--directory", type=Kind("DIR"), help="a node's data directory, to report damage and the last elections")
+@click.option("--directory", type=DIRECTORY, help="a node's data directory, to report damage and the last elections")
 @click.option("--anonymous", is_flag=True, help="replace the addresses of nodes, and paths of directories")
-@connection_options
-def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
+@show_options
+def report(call: Call, *, directory: str | None, anonymous: bool) -> Result:
     """Describe the cluster on one page of Markdown, to attach to a ticket: versions, health, nodes and their lists of
     members, sizes of databases and tables, damage, the last elections, and settings.
 
@@ -25,6 +26,8 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
 
     It also works when nodes are down; a section that is not available gives the reason. With -C, damage and elections
     are read from the application's data directory on this machine.
+
+    With `-f json`, each section is an object with its title and its lines of Markdown.
 
     Examples:
       dqshell report > ticket.md
@@ -38,5 +41,12 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
         pass  # the parts that need the cluster say why
     if anonymous:
         GIVEN.values.clear()  # advice would repeat the names of the cluster and its files
-    for line in Report(call, directory).page(anonymous):
-        call.console.line(line)
+    page = Report(call, directory).page(anonymous)
+    sections: dict[str, list[str]] = {}
+    lines: list[str] = []
+    for line in filter(None, page):
+        if line.startswith("## "):
+            lines = sections[line.removeprefix("## ")] = []
+        else:
+            lines.append(line)
+    return Result.table(("section", "lines"), sections.items(), page)

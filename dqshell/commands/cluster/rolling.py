@@ -11,6 +11,7 @@ import click
 from ...cluster import quorum_check
 from ...cluster.catch_up import about_test_write
 from ...cluster.known_databases import is_there
+from ...cluster.plan import Members
 from ...cluster.quorum import Standing
 from ...cluster.rolling.options import Options
 from ...cluster.rolling.planner import look_at_all
@@ -21,12 +22,17 @@ from ...cluster.transfer_guards import database_to_lock
 from ...config.schema import SECONDS
 from ...driver import ROLE_NAMES, SPARE
 from ...errors import Cancelled, Error
-from ...output.console import Cell
 from ...wording import counted, plural
 from ..framework.call import Call
 from ..framework.operator import Operator, member, no_proof_option
-from ..framework.options import connection_options, dry_run_option, format_option, yes_option
+from ..framework.options import (
+    connection_options,
+    dry_run_option,
+    format_option,
+    yes_option,
+)
 from ..framework.parsing import Command, Kind
+from ..framework.result import Result
 
 _REBOOT = 900.0  # seconds for a node to restart, unless --wait is given
 _STABLE = 5.0
@@ -57,7 +63,7 @@ def _command(text: str) -> str:
 @dry_run_option
 @format_option
 @connection_options
-def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None) -> None:
+def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     """Restart all nodes, or those named, one at a time, with as few elections as possible.
 
     Each node is drained first. Then the command of --exec runs, with NODE, NODE_HOST and NODE_NAME in its environment.
@@ -88,17 +94,17 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None
             stack.enter_context(only_run(members))
         options = _options(call, checks=not no_proof)
         rolling = RollingRestart(operator, members, named, options)
-        if not (operator.dry_run and format):
+        if not (operator.dry_run and call.has_format):
             _show_schedule(operator, rolling)
-        if not operator.dry_run:
-            _run(operator, rolling, with_steps=format is not None)
-    if format is not None:
-        _show_nodes(operator, rolling, with_steps=True)
-    elif not operator.dry_run:
-        operator.conclude(_summary(rolling))
+        if operator.dry_run:
+            return _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
+        _run(call, operator, rolling, members)
+    if call.has_format:
+        return _node_rows(operator, rolling, members, operator.members_afterwards())
+    return operator.conclude(_summary(rolling), members)
 
 
-def _run(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
+def _run(call: Call, operator: Operator, rolling: RollingRestart, before: Members) -> None:
     finished = (NodeState.DONE_EARLIER, NodeState.LEFT_OUT)
     count = sum(report.state not in finished for report in rolling.reports.values())
     operator.console.confirm(f"Restart {counted(count, 'node')}")
@@ -106,7 +112,7 @@ def _run(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
         rolling.run()
     except (Error, Cancelled):
         operator.console.waiting("")
-        _show_nodes(operator, rolling, with_steps)
+        call.show(_node_rows(operator, rolling, before, None))
         raise
 
 
@@ -211,17 +217,29 @@ def _about_the_limits(operator: Operator, rolling: RollingRestart) -> Iterator[s
         yield f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again afterwards"
 
 
-def _show_nodes(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
-    columns = ["node", "name", "role", "state", "exit_code", "seconds"]
-    rows: list[list[Cell]] = []
+def _planned_members(rolling: RollingRestart, members: Members) -> Members:
+    """In the end, all have their roles again, and only the leader may be another one."""
+    last = [members, *(plan.after for plan in rolling.schedule.drains.values())][-1]
+    if rolling.schedule.last_transfer is not None:
+        last = rolling.schedule.last_transfer.applied(last)
+    leaders = {one.id for one in last if one.leads}
+    return [one.changed(leads=one.id in leaders) for one in members]
+
+
+def _node_rows(
+    operator: Operator, rolling: RollingRestart, before: Members, after: Members | None, text: list[str] | None = None
+) -> Result:
+    """A row for each node. Its states before and after are those of the whole run."""
+    columns = ["node", "name", "role", "state", "exit_code", "seconds", "steps"]
+    untouched = (NodeState.PENDING, NodeState.LEFT_OUT, NodeState.DONE_EARLIER)
+    rows = []
     for address, report in rolling.reports.items():
-        role = ROLE_NAMES[report.node.role]
-        rows.append([address, report.name or None, role, report.state.value, report.command_exit, report.seconds])
-        if with_steps:
-            rows[-1].append(_steps(rolling, report))
-    if with_steps:
-        columns.append("steps")
-    operator.console.show(columns, rows)
+        role, steps = ROLE_NAMES[report.node.role], _steps(rolling, report)
+        cells = address, report.name or None, role, report.state.value, report.command_exit, report.seconds, steps
+        [change] = operator.result(steps=steps, before=before, after=after).rows
+        is_changed = not operator.dry_run and report.state not in untouched  # a restart may need no steps
+        rows.append({**dict(zip(columns, cells, strict=True)), **change, "changed": is_changed})
+    return Result(rows, columns if operator.has_format else columns[:-1], text)
 
 
 def _summary(rolling: RollingRestart) -> str:

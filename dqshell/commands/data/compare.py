@@ -20,7 +20,7 @@ from ...system.shell_command import shell_command
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.options import show_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import DIRECTORY, Command, Kind
 
 _MOST_ROWS = 10  # shown for each node
 
@@ -29,7 +29,7 @@ _MOST_ROWS = 10  # shown for each node
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @click.option(
     "--directory",
-    type=Kind("DIR"),
+    type=DIRECTORY,
     multiple=True,
     help="compare stopped nodes: a data directory, or a directory that contains several; repeatable",
 )

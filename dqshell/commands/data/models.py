@@ -16,12 +16,13 @@ from ..framework.call import Call
 from ..framework.models import Model, keeper, of_cluster
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind
+from ..framework.result import Result
 
 
 @click.command(cls=Command)
 @click.option("--query", type=Kind("SQL"), help="run this query on every model, and show all rows as one result")
 @show_options
-def models(call: Call, *, query: str | None) -> ExitCode:
+def models(call: Call, *, query: str | None) -> Result | ExitCode:
     """List the models of a Juju controller, each with its database.
 
     With --query, the first column of each row is its model. A model in which the query fails is named, the others are
@@ -47,10 +48,9 @@ def models(call: Call, *, query: str | None) -> ExitCode:
     if not all_models:
         raise Error(f"{product.database} has no models, or lists them in a way that dqshell does not know")
     if query is None:
-        call.console.show(
+        return Result.table(
             ("name", "owner", "database"), [(model.name, model.owner, model.database) for model in all_models]
         )
-        return ExitCode.OK
     return _query_all(call, all_models, query)
 
 

@@ -19,6 +19,7 @@ from ..framework.call import Call
 from ..framework.journal_location import journal, words_of
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import Command, Kind
+from ..framework.result import Result
 
 _COLUMNS = ("id", "client", "sequence", "applied", "begun", "used")
 _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED, Fate.UNTOLD: ExitCode.UNKNOWN}
@@ -34,7 +35,7 @@ _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED
 @click.option("--remove", type=Kind("ID"), help="remove the session with this id, or with this beginning of its id")
 @yes_option
 @show_options
-def sessions(call: Call, database: str, *, expire: float | None, remove: str | None) -> None:
+def sessions(call: Call, database: str, *, expire: float | None, remove: str | None) -> Result:
     """Show or remove the sessions that --exactly-once has left behind in DATABASE.
 
     A session that writes with --exactly-once has a row in the table dqshell_sessions. The row stays if the session does
@@ -62,17 +63,19 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
             sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {where} ORDER BY used DESC, id"
             rows = session.run(sql).fetchall()
         if not where:
-            console.show(_COLUMNS, [_row(*row) for row in rows])
-            return
+            return Result.table(_COLUMNS, [_row(*row) for row in rows])
         if remove is not None and len(rows) != 1:
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
+        removed = 0
         if rows:
             console.confirm(
                 f"this removes {counted(len(rows), 'session')} from {TABLE}; an in-doubt transaction cannot be settled "
                 "without its session"
             )
-            session.run(f"DELETE FROM main.{TABLE} {where}")
-        console.line(f"{len(rows)} removed")
+            removed = session.run(f"DELETE FROM main.{TABLE} {where}").rows_affected or 0
+    steps = [f"remove {counted(removed, 'session')}"] if removed else []
+    before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}
+    return Result.change(f"{removed} removed", steps=steps, dry_run=False, before=before, after=after).with_columns()
 
 
 def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:
@@ -133,8 +136,8 @@ def settle(call: Call) -> ExitCode:
                 [token.session, token.number, doubt.database, _local_time(doubt.at), doubt.statement, outcome, problem]
             )
     finally:  # report settled transactions even after an interrupt
-        if rows:
-            console.show(["session", "number", "database", "since", "statement", "outcome", "error"], rows)
+        columns = ["session", "number", "database", "since", "statement", "outcome", "error"]
+        call.show(Result.table(columns, rows) if rows else Result([], [], text=[]))
     for flaw in flaws:
         console.error(flaw)
         worst = ExitCode.UNKNOWN

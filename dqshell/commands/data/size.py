@@ -10,14 +10,14 @@ from ...sql.executor import check_reads
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import DIRECTORY, Command, Kind
 from ..sql.offline import open_offline
 from .measuring import show_size
 
 
 @click.command(cls=Command)
 @click.argument("database", type=Kind("DATABASE"), required=False)
-@click.option("--directory", type=Kind("DIR"), help="read a node's data directory, or an SQLite file, instead")
+@click.option("--directory", type=DIRECTORY, help="read a node's data directory, or an SQLite file, instead")
 @show_options
 def size(call: Call, database: str | None = None, *, directory: str | None) -> None:
     """Show the rows and pages of each table and index of DATABASE, the largest first.

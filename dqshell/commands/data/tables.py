@@ -33,7 +33,7 @@ from ..framework.options import (
     show_options,
     statement_timeout_option,
 )
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import FILE_OR_STREAM, Command, Kind, PathKind
 from ..sql.kubernetes import warn_of_import
 from .arguments import check_order
 
@@ -50,7 +50,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 
 @click.command("import", cls=Command, changes=True)
 @click.argument("database", type=Kind("DATABASE"))
-@click.argument("file", type=Kind("FILE"))
+@click.argument("file", type=FILE_OR_STREAM)
 @click.option("--table", type=Kind("TABLE"), help="the target table, created if it is missing  [required]")
 @click.option(
     "-f",
@@ -89,7 +89,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 )
 @click.option(
     "--reject",
-    type=Kind("FILE"),
+    type=PathKind("FILE", "rejected records are kept in a file, to which a resumed import adds"),
     default="",
     help="write bad records to FILE, with the reasons; with --skip, append them",
 )
@@ -201,7 +201,7 @@ def settings_for(path: str, mode: str = "") -> Settings:
 @click.argument("database", type=Kind("DATABASE"))
 @click.argument("table", type=Kind("TABLE"), required=False)
 @click.option("--query", type=Kind("SQL"), help="export the result of this query instead of a table")
-@click.option("-o", "--output", type=Kind("FILE"), help="the target file  [default: -, standard output]")
+@click.option("-o", "--output", type=FILE_OR_STREAM, help="the target file  [default: -, standard output]")
 @click.option("--private", is_flag=True, help="only the owner may read the file")
 @statement_timeout_option
 @fresh_option

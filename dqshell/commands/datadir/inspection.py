@@ -23,7 +23,8 @@ from ...system.shell_command import shell_command
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, output_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import DIRECTORY, Command
+from ..framework.result import Result
 
 _WIDTH = 79
 _MOST_FILES = 10  # damaged files that are described
@@ -31,10 +32,10 @@ _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
 
 @click.command(cls=Command)
-@click.argument("dir", type=Kind("DIR"), nargs=-1)
+@click.argument("dir", type=DIRECTORY, nargs=-1)
 @output_options
 @data_options
-def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
+def inspect(call: Call, *directories: str) -> Result:
     """Check a node's data directory for damage, without changing anything. DIR may also be a copy, or a .tar.gz
     archive. With -C, dqshell finds the directory of an application on this machine.
 
@@ -61,22 +62,17 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
                 raise cannot("read", place.shown, error, sudo=True) from None
         reaches = [_reach(inspection) for inspection in inspections]
     newest = compare(inspections)
-    if format is not None:
-        rows = list(map(_row, inspections, reaches))
-        console.show(list(rows[0]), [list(row.values()) for row in rows])
-    else:
-        for inspection, reach in zip(inspections, reaches, strict=True):
-            for line in _report(inspection, reach):
-                console.line(line)
-            console.line("")
-        if len(inspections) > 1:
-            for line in _describe_differences(inspections, newest):
-                console.line(line)
-        product = product_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
-        if command := product.recover_command(newest.place.path):
-            console.line("If a majority is lost for good, run this on the machine with the newest data:")
-            console.line(f"  {command}")
-    return ExitCode.FAILED if any(inspection.damage for inspection in inspections) else ExitCode.OK
+    lines: list[str] = []
+    for inspection, reach in zip(inspections, reaches, strict=True):
+        lines += [*_report(inspection, reach), ""]
+    if len(inspections) > 1:
+        lines += _describe_differences(inspections, newest)
+    product = product_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
+    if command := product.recover_command(newest.place.path):
+        lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
+    rows = list(map(_row, inspections, reaches))
+    is_damaged = any(inspection.damage for inspection in inspections)
+    return Result(rows, list(rows[0]), lines, exit_code=ExitCode.FAILED if is_damaged else ExitCode.OK)
 
 
 def _reach(inspection: Inspection) -> Reach | None:
@@ -91,7 +87,7 @@ def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
     directory = inspection.directory
     node: dict[str, Cell] = {"id": None, "address": None, "role": None}
     if own := inspection.member:
-        node.update(_member_fields(own.id, own.address, own.role))
+        node.update(member_fields(own.id, own.address, own.role))
     only_here = None
     if inspection.alone:
         first, last = inspection.alone
@@ -105,7 +101,7 @@ def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
         "last_term": directory.last.term,
         "last_index": directory.last.index,
         "first_index": directory.first,
-        "members": [_member_fields(member.id, member.address, member.role) for member in directory.members],
+        "members": [member_fields(member.id, member.address, member.role) for member in directory.members],
         "snapshots": [{key: getattr(snapshot, key) for key in _SNAPSHOT_KEYS} for snapshot in directory.snapshots],
         "databases": [_object(name=name, size=size) for name, size in sorted(inspection.databases.items())],
         "damage": [_diagnosis_fields(diagnosis) for diagnosis in inspection.damage],
@@ -116,7 +112,7 @@ def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
     }
 
 
-def _member_fields(id: int, address: str, role: int) -> Fields:
+def member_fields(id: int, address: str, role: int) -> Fields:
     # The id is a text, because readers of JSON round numbers of 64 bits.
     return _object(id=str(id), address=address, role=ROLE_NAMES[role])
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from functools import partial
+from typing import Any
 
 import click
 
@@ -11,21 +13,31 @@ from ...datadir import recover_directory
 from ...datadir.data_owner import product_of
 from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import age
+from ...datadir.losses import NOTHING_LOST
 from ...datadir.recovery import Home, Recovery, carry_out, next_steps, plan, read_home, running
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
-from ...output.steps import show_steps
+from ...output.steps import step_lines
 from ...sandbox.installed import installed_version
 from ...system.shell_command import shell_command
 from ...wording import joined
 from ..framework.call import Call
-from ..framework.options import data_options, dry_run_option, force_option, readonly_options, yes_option
-from ..framework.parsing import Command, Kind
+from ..framework.options import (
+    data_options,
+    dry_run_option,
+    force_option,
+    output_options,
+    readonly_options,
+    yes_option,
+)
+from ..framework.parsing import DIRECTORY, Command, Kind
+from ..framework.result import Result, Row
+from .inspection import member_fields
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("dir", type=Kind("DIR"), nargs=-1)
+@click.argument("dir", type=DIRECTORY, nargs=-1)
 @click.option(
     "--keep",
     type=Kind("NODE,NODE"),
@@ -39,6 +51,7 @@ from ..framework.parsing import Command, Kind
 @force_option
 @yes_option
 @dry_run_option
+@output_options
 @readonly_options
 @data_options
 def recover(
@@ -65,7 +78,7 @@ def recover(
     if undo:
         if nodes or moves or len(paths) > 1:
             raise InterfaceError("--undo takes one directory, and neither --keep nor --move")
-        _undo(call.console, paths[0], dry_run)
+        _undo(call, paths[0], dry_run)
         return
     if not nodes:
         raise InterfaceError("name the remaining nodes: --keep NODE,NODE")
@@ -78,20 +91,53 @@ def recover(
         homes = [_read_settled_home(console, place, dry_run) for place in places]
         _check_product(homes, call.product, force)
         recovery = plan(homes, nodes, moves, call.product, installed_version)
-        _show_plan(console, recovery, dry_run, force)
-        if not dry_run:
-            _carry_out(console, recovery, force)
+        _show_plan(call, recovery, dry_run, force)
+        if dry_run:
+            call.show(_result(recovery, dry_run=True))
+        else:
+            _carry_out(call, recovery, force)
 
 
-def _show_plan(console: Console, recovery: Recovery, dry_run: bool, force: bool) -> None:
+def _result(recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
+    shown = recovery.target.shown
+    left = [] if dry_run else list(next_steps(recovery))
+    text = [] if dry_run else step_lines(f"recovered: {shown}", left)
+    return Result.change(
+        *text,
+        steps=[f"write {shown} with the data of {recovery.source.shown}, and with the new members"],
+        dry_run=dry_run,
+        before=_state(recovery.before),
+        after=_state(recovery.after),
+        directory=shown,
+        kept_as=kept_as,
+        losses=_possible_losses(recovery),
+        next_steps=left,
+    )
+
+
+def _state(members: Sequence[Any]) -> Row:
+    return {"members": [member_fields(one.id, one.address, one.role) for one in members]}
+
+
+def _possible_losses(recovery: Recovery) -> list[str]:
+    return [line for line in recovery.losses if not line.startswith(NOTHING_LOST)]
+
+
+def _show_plan(call: Call, recovery: Recovery, dry_run: bool, force: bool) -> None:
     """Show the plan. Raises Refused if it has dangers, unless it is forced."""
-    show = console.line if dry_run else console.notice  # of a dry run, the plan is the result
+    console = call.console
+    losses = _possible_losses(recovery)
     for line in recovery.lines():
-        show(line)
+        if dry_run:
+            call.tell(line)
+        elif line in losses or line.endswith(tuple(recovery.obstacles)):
+            console.warning(line)
+        else:
+            console.notice(line)
     if recovery.dangers and not force:
         raise Refused(f"not done: {joined(*recovery.dangers)}", advice=_remedy(recovery))
     for danger in recovery.dangers:
-        console.notice(f"forced, although {danger}")
+        console.warning(f"forced, although {danger}")
 
 
 def _parse_move(text: str) -> tuple[str, str]:
@@ -140,9 +186,9 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Hom
     return home
 
 
-def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
+def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     """Ask for confirmation, write the new directory, and say what is left to do."""
-    shown = recovery.target.shown
+    console, shown = call.console, recovery.target.shown
     console.confirm(f"Write the recovered data to {shown}")
     # The question may have waited for a long time, so look again.
     if not force and (reasons := running(recovery.homes)):
@@ -151,7 +197,7 @@ def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
         )
     console.progress("writing and verifying the new directory")
     before = carry_out(recovery)
-    show_steps(console, f"recovered: {shown}", list(next_steps(recovery)))
+    call.show(_result(recovery, dry_run=False, kept_as=_as_named(shown, before)))
     console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
@@ -159,8 +205,9 @@ def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
     recover_directory.mark_as_reported(recovery.target.path)
 
 
-def _undo(console: Console, directory: str, dry_run: bool) -> None:
+def _undo(call: Call, directory: str, dry_run: bool) -> None:
     """Restore a directory as it was before its last recovery."""
+    console = call.console
     if not dry_run:
         recover_directory.put_back(directory)
     recovered = recover_directory.interrupted_undo(directory)
@@ -168,22 +215,36 @@ def _undo(console: Console, directory: str, dry_run: bool) -> None:
     if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
         raise _nothing_to_undo(directory)
     now = _read_home(console, DataPlace(directory, directory))
-    console.line(f"now: {now.shown}, {now.position}")
+    call.tell(f"now: {now.shown}, {now.position}")
     other = recovered or copies[0]
     shown = _as_named(directory, other)
+    old = now if recovered else _read_home(console, DataPlace(other, shown))
     if recovered:
-        console.line("an earlier undo was interrupted after it had put the old directory back; this one finishes it")
+        call.tell("an earlier undo was interrupted after it had put the old directory back; this one finishes it")
     else:
-        console.line(f"after the undo: {shown}, {_read_home(console, DataPlace(other, shown)).position}")
+        call.tell(f"after the undo: {shown}, {old.position}")
     if reasons := running([now]):
         raise Refused(f"not done: a node is running: {reasons[0]}", advice="Stop it first.")
+    loss = "the old directory lacks all changes since the recovery"
+    result = partial(
+        Result.change,
+        steps=["finish the interrupted undo" if recovered else f"put {shown} back"],
+        dry_run=dry_run,
+        before=_state(now.directory.members),
+        after=_state(old.directory.members),
+        directory=directory,
+        kept_as=None,
+        losses=[loss],
+        next_steps=[],
+    )
     if dry_run:
+        call.show(result())
         return
     if not recovered:
-        console.notice("the old directory lacks all changes since the recovery")
+        console.warning(loss)
         console.confirm(f"Put {shown} back")
     undone = _put_old_back(console, now, other)
-    console.line(f"{directory} is in the state before the recovery")
+    call.show(result(f"{directory} is in the state before the recovery", kept_as=_as_named(directory, undone)))
     console.notice(f"the recovered directory is kept as {_as_named(directory, undone)}")
     _warn_shell(console, undone)
 

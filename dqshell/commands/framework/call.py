@@ -114,6 +114,13 @@ class Call:
         """Print a result. A command returns its result instead, unless something must follow it."""
         result.show(self.console, self.has_format)
 
+    def tell(self, line: str) -> None:
+        """Print a line of the text that leads to the result, such as a plan. With -f, it is only a notice."""
+        if self.has_format:
+            self.console.notice(line)
+        else:
+            self.console.line(line)
+
     def end_progress(self) -> None:
         """Clear the line of progress, if there may be one."""
         if self.has_console:

@@ -38,6 +38,12 @@ _END = (
     "`dqshell sql --help` lists the options for the connection, which may stand before or after the command."
 )
 
+# 141 is no ExitCode, because the program ends by the signal, and only a shell makes a number of that.
+ALL_EXIT_CODES = {int(code): meaning for code, meaning in EXIT_CODE_MEANINGS.items()} | {
+    141: "the reader of the output has ended, as head does (SIGPIPE); what was committed stays, and the rest of the "
+    "input may not have run"
+}
+
 
 class _Page(click.HelpFormatter):
     """A page of help, on which no option is broken at one of its hyphens."""
@@ -93,7 +99,7 @@ def overview(width: int) -> str:
     page.write_paragraph()
     seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM)
     page.write_text(f"{_SELDOM}: {seldom_used}. {_END}")
-    _write_section(page, "Exit codes", [(f"{int(code):>3}", meaning) for code, meaning in EXIT_CODE_MEANINGS.items()])
+    _write_section(page, "Exit codes", [(f"{code:>3}", meaning) for code, meaning in ALL_EXIT_CODES.items()])
     return page.getvalue()
 
 

@@ -87,15 +87,23 @@ class Operator(Administrator):
             self.tell(line)
         leaders = [member.address for member in plan.before if member.leads] + plan.next_leaders
         for leader in leaders[:-1]:
-            self.tell(consequence(leader, self.target.network))
+            if self.dry_run or not self.warn_of_damage(leader):
+                self.tell(consequence(leader, self.target.network))
         for member in plan.before:
             self._remark_on(member, plan)
         if plan.dangers and not self.force:
             advice = f"{remedy(plan)} --force does it anyway.".lstrip()
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
         for danger in plan.dangers:
-            self.console.notice(f"forced, although {danger}")
+            self.console.warning(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
+
+    def warn_of_damage(self, leader: str) -> bool:
+        """Warn if this node may damage data after it has lost the leadership. Returns whether it may."""
+        may_damage = must_not_lead_again(leader, self.target.network)
+        if may_damage:
+            self.console.warning(consequence(leader, self.target.network))
+        return may_damage
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         if member.replaced:
@@ -129,14 +137,22 @@ class Operator(Administrator):
             self.perform(plan)
         return not self.dry_run
 
-    def conclude(self, what: str) -> None:
-        """Report the result and the present quorum, even if there is no leader any more."""
+    def planned(self, plan: Plan, *text: str, **fields: object) -> Result:
+        """The result of a plan that is not carried out: it has no steps, or this is a dry run."""
+        return self.result(*text, steps=plan.steps, before=plan.before, after=plan.after, **fields)
+
+    def conclude(self, what: str, before: Members, *last_steps: str, **fields: object) -> Result:
+        """The result of what was carried out, with the present quorum, even if there is no leader any more."""
+        after = None
         try:
-            _, members = self.members()
+            _, after = self.members()
         except (NoLeader, Refused) as error:
-            self.console.paragraph(f"{what}; but since then: {error.message}")
+            text = f"{what}; but since then: {error.message}"
+            if self.has_format:
+                self.console.warning(text)
         else:
-            self.console.paragraph(f"{what}; {Standing(members)}")
+            text = f"{what}; {Standing(after)}"
+        return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 
     def result(
         self, *text: str, steps: Iterable[object], before: Members, after: Members | None, **fields: object
@@ -217,21 +233,12 @@ class Operator(Administrator):
 
 
 def _state(members: Members) -> Row:
-    standing = Standing(members)
+    """It does not say which members are online, because a change hardly waits for those that do not vote."""
     return {
         "leader": next((one.address for one in members if one.leads), None),
-        "voters": standing.voters,
-        "online": standing.online,
-        "quorum": standing.quorum,
-        "tolerates": standing.tolerates,
+        **Standing(members).numbers,
         "members": [
-            {
-                "id": str(one.id),
-                "address": one.address,
-                "role": role_name(one.role),
-                "online": one.online,
-                "drained": one.drained,
-            }
+            {"id": str(one.id), "address": one.address, "role": role_name(one.role), "drained": one.drained}
             for one in members
         ],
     }

@@ -247,7 +247,7 @@ connection_options = together(
     message_options,
 )
 data_options = together(cluster_option, message_options)  # for commands that read data directories
-change_options = together(yes_option, force_option, dry_run_option, connection_options)
+change_options = together(yes_option, force_option, dry_run_option, output_options, connection_options)
 show_options = together(output_options, connection_options)
 sql_options = together(
     connection_options,

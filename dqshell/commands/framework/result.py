@@ -29,9 +29,11 @@ class Result(NamedTuple):
     exit_code: ExitCode = ExitCode.OK
 
     @classmethod
-    def table(cls, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> Result:
+    def table(
+        cls, columns: Sequence[str], rows: Iterable[Sequence[object]], text: Sequence[str] | None = None
+    ) -> Result:
         """Any number of rows."""
-        return cls([dict(zip(columns, row, strict=True)) for row in rows], columns)
+        return cls([dict(zip(columns, row, strict=True)) for row in rows], columns, text)
 
     @classmethod
     def record(cls, *text: str, **fields: object) -> Result:
@@ -51,6 +53,12 @@ class Result(NamedTuple):
 
     def with_exit_code(self, code: ExitCode) -> Result:
         return self._replace(exit_code=code)
+
+    def with_columns(self, *columns: str) -> Result:
+        return self._replace(columns=columns)
+
+    def wrapped(self) -> Result:
+        return self._replace(wraps=True)
 
     def show(self, console: Console, has_format: bool) -> None:
         """Print it. `has_format`: the command was given -f."""

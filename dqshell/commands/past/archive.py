@@ -32,7 +32,8 @@ from ...wording import counted, readable_size
 from ..data.arguments import only_one
 from ..framework.call import Call
 from ..framework.options import data_options, one_of
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
+from ..framework.result import Result
 
 _SETTLED = 0.1  # seconds; several writes in less time may leave the same time
 _UNITS = (
@@ -47,8 +48,8 @@ _UNITS = (
 
 
 @click.command(cls=Command)
-@click.argument("dir", type=Kind("DIR"), metavar="[DIR]")
-@click.argument("to", type=Kind("TO"), required=False, metavar="TO")
+@click.argument("dir", type=DIRECTORY, metavar="[DIR]")
+@click.argument("to", type=PathKind("TO", DIRECTORY.refusal), required=False, metavar="TO")
 @click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval")
 @click.option("--keep", type=Kind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
 @click.option("--verify", is_flag=True, help="check that every point in time in the archive TO can be restored")
@@ -65,7 +66,7 @@ def archive(
     status: bool,
     accept_gaps: bool,
     form: str | None,
-) -> ExitCode:
+) -> Result | ExitCode:
     """Keep a continuous backup: copy what is new in a node's data directory to the folder TO.
 
     The node may be running. Only its files are read. Nodes remove old entries from their log, so run this command
@@ -82,12 +83,14 @@ def archive(
       dqshell archive --status /backup/app -f prometheus
       dqshell archive --accept-gaps /backup/app
     """
+    if form == "json":
+        call.values["format"] = form  # the other forms are no formats of results
     console = call.console
     to = words[-1]
     modes = {"--verify": verify, "--status": status, "--accept-gaps": accept_gaps}
     if given := [option for option, is_given in modes.items() if is_given]:
         asks_to_copy = len(words) != 1 or every or keep
-        if asks_to_copy or len(given) > 1 or (verify and form):
+        if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
             if os.path.isdir(to):  # perhaps it only cannot be read
@@ -95,7 +98,7 @@ def archive(
                     os.listdir(to)
             raise Error(f"{to} is not an archive")
         if verify:
-            return _verify(console, to)
+            return _verify(call, to)
         if accept_gaps:
             _accept_gaps(console, to)
         return _describe(console, to, form, None)
@@ -265,13 +268,16 @@ def _directory_state(directory: str) -> object:
     return times
 
 
-def _verify(console: Console, path: str) -> ExitCode:
-    """Check everything in an archive. Returns FAILED if anything is damaged or missing. Raises Error."""
+def _verify(call: Call, path: str) -> Result:
+    """Check everything in an archive. It fails if anything is damaged or missing. Raises Error."""
+    console = call.console
     problems = Problems()
+    restorable = []
     with explained("read", path):
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
             span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
-            console.line(f"{path}: every point in time can be restored: {span}")
+            call.tell(f"{path}: every point in time can be restored: {span}")
+            restorable.append({"first_entry": first, "last_entry": last})
     for notice in dict.fromkeys(problems.unchecked):
         console.notice(notice)
     for problem in dict.fromkeys(problems.texts):
@@ -280,7 +286,13 @@ def _verify(console: Console, path: str) -> ExitCode:
         _advise_on_gaps(console, path, survey(PackedFolder(path)))
     if problems.has_damaged_file:
         console.tell("hint", MOVE_IT, shown=True)
-    return ExitCode.FAILED if problems.texts else ExitCode.OK
+    return Result.record(
+        archive=path,
+        sound=not problems.texts,
+        restorable=restorable,
+        problems=list(dict.fromkeys(problems.texts)),
+        unchecked=list(dict.fromkeys(problems.unchecked)),
+    ).with_exit_code(ExitCode.FAILED if problems.texts else ExitCode.OK)
 
 
 def _read_duration(text: str) -> float:

@@ -300,8 +300,8 @@ class _Caveats:
             self._tell_reach(console)
         self._tell_unreadable(console)
         if lost:
-            console.say(f"warning: lost because of damage: {', and '.join(lost)}")
-            console.say(f"hint: {shell_command('dqshell', 'inspect', directory)}")
+            console.warning(f"lost because of damage: {', and '.join(lost)}")
+            console.tell("hint", shell_command("dqshell", "inspect", directory), shown=True)
         if lost or self._unreadable:
             return ExitCode.FAILED
         return ExitCode.OK

@@ -2,51 +2,73 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from inspect import getdoc
 
 import click
 
-from ...errors import EXIT_CODE_MEANINGS, ExitCode, InterfaceError, known_codes, meanings_of
+from ...errors import InterfaceError, known_codes, meanings_of
 from ...errors.server_codes import name_of
 from ..framework import parsing
 from ..framework.call import Call
+from ..framework.help import ALL_EXIT_CODES
+from ..framework.options import message_options, output_options
 from ..framework.parsing import Kind
+from ..framework.result import Result
+
+_COLUMNS = ("code", "source", "name", "condition", "meaning", "outcome", "exit_code", "advice")
 
 
 @click.command(cls=parsing.Command)
 @click.argument("code", type=Kind("CODE"), required=False)
-def errors(call: Call, code: str | None = None) -> None:
+@output_options
+@message_options
+def errors(call: Call, code: str | None = None) -> Result:
     """Explain CODE: an exit code of dqshell, or the code of a server's failure. Without CODE, list all.
 
     Examples:
       dqshell errors 5
       dqshell errors 10506
     """
-    console = call.console
     if code is None:
-        console.line("Exit codes of dqshell:")
-        for exit_code, meaning in EXIT_CODE_MEANINGS.items():
-            console.line(f"  {int(exit_code):>5}  {meaning}")
-        console.line("")
-        console.line("Codes of server failures (`dqshell errors CODE` explains one):")
-        for number in known_codes():
-            first = next(iter(meanings_of(number)))
-            summary = (getdoc(first) or "").partition("\n")[0]
-            console.line(f"  {number:>5}  {name_of(number)}: {summary}")
-        return
+        return Result.table(_COLUMNS, _rows(ALL_EXIT_CODES, known_codes()), list(_overview()))
     if not code.isdecimal():
         raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
     paragraphs = list(_explanations(int(code)))
     if not paragraphs:
         raise InterfaceError(f"{code} is neither an exit code nor a code that servers send")
-    console.line("\n\n".join(paragraphs))
+    return Result.table(_COLUMNS, _rows([int(code)], [int(code)]), ["\n\n".join(paragraphs)])
+
+
+def _overview() -> Iterator[str]:
+    yield "Exit codes of dqshell:"
+    for exit_code, meaning in ALL_EXIT_CODES.items():
+        yield f"  {exit_code:>5}  {meaning}"
+    yield ""
+    yield "Codes of server failures (`dqshell errors CODE` explains one):"
+    for number in known_codes():
+        yield f"  {number:>5}  {name_of(number)}: {_summary(next(iter(meanings_of(number))))}"
+
+
+def _summary(kind: type) -> str:
+    return (getdoc(kind) or "").partition("\n")[0]
+
+
+def _rows(exit_codes: Iterable[int], server_codes: Iterable[int]) -> Iterator[tuple[object, ...]]:
+    """A row for each meaning that these numbers have."""
+    for code in exit_codes:
+        if code in ALL_EXIT_CODES:
+            yield code, "dqshell", None, None, ALL_EXIT_CODES[code], None, code, None
+    for code in filter(name_of, server_codes):
+        for kind, condition in meanings_of(code).items():
+            effects = kind.outcome.value, int(kind.exit_code), kind.advice or None
+            yield code, "server", name_of(code), condition or None, _summary(kind), *effects
 
 
 def _explanations(code: int) -> Iterator[str]:
     """A paragraph for each meaning of a number: as an exit code, and as the code of a server's failure."""
-    if code in EXIT_CODE_MEANINGS:
-        yield f"exit code {code}: {EXIT_CODE_MEANINGS[ExitCode(code)]}"
+    if code in ALL_EXIT_CODES:
+        yield f"exit code {code}: {ALL_EXIT_CODES[code]}"
     if not name_of(code):
         return
     for kind, condition in meanings_of(code).items():

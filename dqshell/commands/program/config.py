@@ -12,14 +12,15 @@ from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
 from ...errors import ConfigurationError, ExitCode
 from ..framework.call import Call
-from ..framework.options import output_options, show_options
+from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
+from ..framework.result import Result
 from .config_mistakes import mistakes
 
 
 @click.command(cls=Command)
 @show_options
-def config(call: Call) -> None:
+def config(call: Call) -> Result:
     """Show the settings for the selected cluster, and where each comes from: an option, a variable, a line of the
     configuration file, or a profile. `config check` looks for mistakes in the file.
 
@@ -44,7 +45,7 @@ def config(call: Call) -> None:
     rows += [("shell", name, _printable(prompt[name], key), prompt.origin(name) or None) for name, key in SHELL.items()]
     if file is not None:
         rows += [("queries", name, text, file.where("queries", name)) for name, text in file.queries.items()]
-    console.show(("section", "key", "value", "origin"), rows)
+    return Result.table(("section", "key", "value", "origin"), rows)
 
 
 def _printable(value: Setting | None, key: Key) -> Setting | None:
@@ -58,7 +59,7 @@ def _printable(value: Setting | None, key: Key) -> Setting | None:
 
 @click.command(cls=Command)
 @show_options
-def check(call: Call) -> ExitCode:
+def check(call: Call) -> Result:
     """Look for mistakes in the configuration file, and print each with its line. Exits with 1 if there are any.
 
     Examples:
@@ -68,17 +69,16 @@ def check(call: Call) -> ExitCode:
     if path is None:
         raise ConfigurationError("no configuration file is used", advice=f"{settings.CONFIG} is empty.")
     messages = mistakes(call, path)
-    for text in messages:
-        call.console.line(text)
-    if messages:
-        return ExitCode.FAILED
-    call.console.notice(f"{path}: no mistakes")
-    return ExitCode.OK
+    if not messages:
+        call.console.notice(f"{path}: no mistakes")
+    rows = [{"file": path, "mistake": text} for text in messages]
+    return Result(rows, [], messages, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
 
 
 @click.command(cls=Command)
 @output_options
-def profiles(call: Call) -> None:
+@message_options
+def profiles(call: Call) -> Result:
     """Show which applications, such as MicroK8s or LXD, have a cluster on this machine, and why others were not found.
     Choose one with -C NAME.
 
@@ -96,4 +96,4 @@ def profiles(call: Call) -> None:
         except Denied as error:
             state, reason = "permission denied", f"{error} (try sudo)"
         rows.append((profile.name, state, *map(values.get, ("servers", "transport", "database")), reason))
-    call.console.show(("name", "state", "servers", "transport", "database", "reason"), rows)
+    return Result.table(("name", "state", "servers", "transport", "database", "reason"), rows)

@@ -13,8 +13,9 @@ from ...system.shell_command import GIVEN, exact_command, shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import DotCommandSpec as DotCommand
-from ..framework.options import format_option, sql_options
-from ..framework.parsing import Command, Kind, options_of, read, together
+from ..framework.options import message_options, output_options, sql_options
+from ..framework.parsing import DIRECTORY, Command, Kind, options_of, read, together
+from ..framework.result import Result, Row
 from ..prompt.catalog import COMMANDS, ClusterCommand
 from ..sql import run as sql
 from ..sql.interpreter import Interpreter
@@ -35,7 +36,11 @@ _nodes_options = together(
     ),
     click.option("--tls", is_flag=True, help="nodes use TLS, with a generated certificate"),
 )
-_dir_option = click.option("--dir", type=Kind("DIR"), help="where its data is  [default: in the state directory]")
+_common_options = together(
+    click.option("--dir", type=DIRECTORY, help="where its data is  [default: in the state directory]"),
+    output_options,
+    message_options,
+)
 
 # What can be done to a node, and what is said about it then.
 _DONE = {
@@ -50,6 +55,7 @@ _DONE = {
 
 @click.command(cls=Command)
 @_nodes_options
+@message_options
 def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool) -> int:
     """Start a throw-away cluster of real dqlite nodes on this machine, and open a shell on it.
 
@@ -59,8 +65,9 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
       dqshell sandbox
       dqshell sandbox --nodes 5 --tls
     """
-    sql_call = Call(call.environment, read(options_of(sql_options), []).params, prompt=call.prompt)  # without options
-    console = sql.console(sql_call, [])
+    values = {**read(options_of(sql_options), []).params, **call.values}
+    sql_call = Call(call.environment, values, prompt=call.prompt)
+    call.console = console = sql.console(sql_call, [])
     console.notice(f"starting {nodes + spares} dqlite nodes on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY, spares=spares, tls=tls) as cluster:
         GIVEN.values["servers"] = ",".join(cluster.addresses)
@@ -96,29 +103,44 @@ def playground(directory: str) -> dict[str, DotCommand]:
     help="milliseconds of latency to expect; an election takes 15 times that (0: dqlite's own timing)",
 )
 @_nodes_options
-@_dir_option
-def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None) -> None:
+@_common_options
+def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None) -> Result:
     """Start a cluster that stays until `sandbox down`, and print its addresses.
 
     Examples:
       export DQSHELL_SERVERS=$(dqshell sandbox up)
       dqshell -C sandbox
     """
-    home = dir or default_directory()
+    home = _home(call, dir)
     cluster = Sandbox.create(home, nodes, port=port, latency_ms=latency, spares=spares, tls=tls)
-    call.environment.stdout.write(",".join(cluster.addresses) + "\n")
     if tls:
         call.console.notice(f"to connect: {_words_that_connect(cluster)}")
+    return _result(cluster, "start the sandbox", {}, cluster.states(), ",".join(cluster.addresses))
 
 
-def _open_sandbox(directory: str | None) -> Sandbox:
-    return Sandbox.open(directory or default_directory())
+def _result(cluster: Sandbox, step: str, before: dict[int, str], after: dict[int, str], *text: str) -> Result:
+    """`before` and `after` have the state of each node. Without a `step`, nothing was changed."""
+
+    def state(states: dict[int, str]) -> Row:
+        return {"nodes": [{"node": node, "state": one} for node, one in states.items()]}
+
+    fields = {"directory": cluster.directory, "servers": cluster.addresses}
+    steps = [step] if step else []
+    return Result.change(*text, steps=steps, dry_run=False, before=state(before), after=state(after), **fields)
+
+
+def _home(call: Call, directory: str | None) -> str:
+    call.console  # noqa: B018  it refuses a wrong format or log, before anything is done
+    return directory or default_directory()
+
+
+def _open_sandbox(call: Call, directory: str | None) -> Sandbox:
+    return Sandbox.open(_home(call, directory))
 
 
 @click.command(cls=Command)
-@_dir_option
-@format_option
-def status(call: Call, *, dir: str | None) -> None:
+@_common_options
+def status(call: Call, *, dir: str | None) -> Result:
     """Show the nodes and their status.
 
     Examples:
@@ -126,55 +148,62 @@ def status(call: Call, *, dir: str | None) -> None:
     """
     console = call.console
     rows = []
-    for node in _open_sandbox(dir).status():
+    for node in _open_sandbox(call, dir).status():
         node_id = f"{node.id:x}" if console.is_for_a_person else str(node.id)  # the same as in `nodes`
         role = None if node.role is None else role_name(node.role)
         rows.append((node.number, node_id, node.address, node.pid, node.state, role, node.is_leader))
-    console.show(("node", "id", "address", "pid", "state", "role", "leader"), rows)
+    return Result.table(("node", "id", "address", "pid", "state", "role", "leader"), rows)
 
 
 @click.command(cls=Command)
-@_dir_option
-def down(call: Call, *, dir: str | None) -> None:
+@_common_options
+def down(call: Call, *, dir: str | None) -> Result:
     """Kill all nodes and remove their data.
 
     Examples:
       dqshell sandbox down
     """
-    _open_sandbox(dir).down()
+    cluster = _open_sandbox(call, dir)
+    before = cluster.states()
+    cluster.down()
+    return _result(cluster, "remove the sandbox", before, {})
 
 
 @click.command(cls=Command)
 @click.argument("n", type=Kind("N"))
 @click.option("--address", type=Kind("127.0.0.1:PORT"), help="its new address, after `dqshell recover --move`")
-@_dir_option
-def start(call: Call, number: str, *, address: str | None, dir: str | None) -> None:
+@_common_options
+def start(call: Call, number: str, *, address: str | None, dir: str | None) -> Result:
     """Start node N again, with its data. N counts from 1.
 
     Examples:
       dqshell sandbox start 1
     """
-    _act_on_node(call, "start", number, dir, address or None)
+    return _act_on_node(call, "start", number, dir, address or None)
 
 
-def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> None:
+def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> Result:
     """Call the sandbox's method `name` for a node."""
     if not number.isdecimal():
         raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
-    sandbox = _open_sandbox(directory)
+    sandbox = _open_sandbox(call, directory)
     node = int(number)
+    before = sandbox.states()
     getattr(sandbox, name)(node, *more)
     if call.at_prompt:  # on the command line, what works is silent
         call.console.notice(f"node {node} ({sandbox.addresses[node - 1]}) {_DONE[name]}")
+    after = sandbox.states()
+    was_paused = name == "pause" and before == after
+    return _result(sandbox, "" if was_paused else f"{name} node {node}", before, after)
 
 
 def _node_command(name: str) -> Command:
     """The command that does this to node N. These differ only in their help."""
 
     @click.argument("n", type=Kind("N"))
-    @_dir_option
-    def act(call: Call, number: str, *, dir: str | None) -> None:
-        _act_on_node(call, name, number, dir)
+    @_common_options
+    def act(call: Call, number: str, *, dir: str | None) -> Result:
+        return _act_on_node(call, name, number, dir)
 
     help = DECLARED[f"sandbox {name}"].help
     example = exact_command("dqshell", "sandbox", name, "1")
