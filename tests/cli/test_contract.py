@@ -24,7 +24,7 @@ from tests.kube.table import encode, key_of, thing
 WITHOUT_RESULT = {"kube", "plan", "sandbox"}  # they lead to other commands, or to a prompt
 BARE_OBJECT = {"describe", "archive", "kube top"}  # as they were released
 CHANGE = ["changed", "dry_run", "steps", "before", "after"]
-NOT_YET = ("backup", "restore", "dump", "kube", "sql")
+NOT_YET = ("backup", "restore", "dump", "kube")
 
 # These run in turn on one cluster. A line with "+" changes something, and has a dry run first if it can. One with "="
 # is also repeated, and then finds nothing to do. {1} to {3} are the voters, and {4} is a spare.
@@ -108,9 +108,8 @@ def rows_of(cluster: Sandbox, *words: str) -> list[dict[str, Any]]:
         variables["DQSHELL_DATABASE"] = "controller"
     done = within(*options, *words, **variables)
     assert done.code == 0, (words, done)
-    assert "notice:" not in done.stderr, words
     if name == "recover" and "--dry-run" not in words:
-        assert re.search("warning: (perhaps lost|the old directory lacks)", done.stderr), "-q has hidden a loss"
+        assert re.search("perhaps lost|the old directory lacks", done.stderr), "-q has hidden a loss"
     rows = json.loads(done.stdout)
     if name in BARE_OBJECT and "--verify" not in words:
         rows = [rows]
@@ -178,13 +177,14 @@ def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
         assert (done.code, param.type.refusal in done.stderr) == (2, True), done
 
 
-STREAMS = {("import", "file"), ("export", "output")}  # those of the next test
+STREAMS = {("import", "file"), ("export", "output"), ("sql", "read")}  # those of the next test
 
 
 def test_a_dash_is_standard_input_or_output(cluster: Sandbox, database: str) -> None:
     servers = "-s", cluster.addresses[0]
     assert within(*servers, "import", database, "-", "--table", "t", "-H", stdin="n\none\n").code == 0
     assert within(*servers, "export", database, "t", "-o", "-").stdout == "one\n"
+    assert within(*servers, database, "--read", "-", "-e", "SELECT 2", stdin="SELECT 1;").stdout == "1\n2\n"
     assert not Path("-").exists()
 
 

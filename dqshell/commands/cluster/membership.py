@@ -216,7 +216,7 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:
     found = _answering(call, node)
     number = int(n)
     if found.restart_reason:
-        console.warning(f"this also clears the warning that {found.address} must be restarted: {found.restart_reason}")
+        console.caveat(f"this also clears the warning that {found.address} must be restarted: {found.restart_reason}")
     steps = [f"set the weight of {found.address} to {number}"]
     if found.weight == number and not found.restart_reason:
         text, steps = f"{found.address} already has the weight {number}", []

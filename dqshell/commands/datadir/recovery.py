@@ -131,13 +131,13 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool, force: bool) -> No
         if dry_run:
             call.tell(line)
         elif line in losses or line.endswith(tuple(recovery.obstacles)):
-            console.warning(line)
+            console.caveat(line)
         else:
             console.notice(line)
     if recovery.dangers and not force:
         raise Refused(f"not done: {joined(*recovery.dangers)}", advice=_remedy(recovery))
     for danger in recovery.dangers:
-        console.warning(f"forced, although {danger}")
+        console.caveat(f"forced, although {danger}")
 
 
 def _parse_move(text: str) -> tuple[str, str]:
@@ -241,7 +241,7 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
         call.show(result())
         return
     if not recovered:
-        console.warning(loss)
+        console.caveat(loss)
         console.confirm(f"Put {shown} back")
     undone = _put_old_back(console, now, other)
     call.show(result(f"{directory} is in the state before the recovery", kept_as=_as_named(directory, undone)))

@@ -95,14 +95,14 @@ class Operator(Administrator):
             advice = f"{remedy(plan)} --force does it anyway.".lstrip()
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
         for danger in plan.dangers:
-            self.console.warning(f"forced, although {danger}")
+            self.console.caveat(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
 
     def warn_of_damage(self, leader: str) -> bool:
         """Warn if this node may damage data after it has lost the leadership. Returns whether it may."""
         may_damage = must_not_lead_again(leader, self.target.network)
         if may_damage:
-            self.console.warning(consequence(leader, self.target.network))
+            self.console.caveat(consequence(leader, self.target.network))
         return may_damage
 
     def _remark_on(self, member: Member, plan: Plan) -> None:

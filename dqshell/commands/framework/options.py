@@ -14,7 +14,7 @@ from ...config.schema import SECONDS
 from ...errors import InterfaceError
 from ...render.settings import MODE_NAMES, Settings
 from ...system.shell_command import shell_command
-from .parsing import DIRECTORY, Decorator, Kind, PathKind, given_options, together
+from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, Kind, PathKind, given_options, together
 from .words import split_words
 
 MOST_PARAMETERS = 32766  # the highest number that SQLite accepts by default
@@ -207,7 +207,7 @@ message_options = together(
     click.option(
         "--errors", type=one_of("text|json"), help="how errors look on stderr: text, or json, one object a line"
     ),
-    click.option("-q", "--quiet", is_flag=True, help="print no notices and no progress; warnings and errors stay"),
+    click.option("-q", "--quiet", is_flag=True, help="print only errors, warnings, and notices that data may be lost"),
     click.option(
         "-v",
         "--verbose",
@@ -261,7 +261,9 @@ sql_options = together(
         type=Kind("ENTRY|TIME"),
         help="with --directory: the databases as they were then, after an entry or at a time",
     ),
-    click.option("--read", type=Kind("FILE"), multiple=True, help="run this script, then exit; repeatable"),
+    click.option(
+        "--read", type=FILE_OR_STREAM, multiple=True, help="run this script (- is stdin), then exit; repeatable"
+    ),
     click.option(
         "--param",
         type=Kind("NAME=VALUE", parameter),

@@ -133,7 +133,7 @@ def _list_changes(
     selection = replace(selection, progress=progress.update)
     with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
         for notice in log.left_out():
-            console.notice(notice)
+            console.caveat(notice)
         # Damage may be the reason why a database or a table is not found. It is reported at the end.
         is_damaged = log.loss or log.follows_damage
         if not is_damaged:

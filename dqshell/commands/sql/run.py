@@ -294,7 +294,8 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
     if not values["read"] and any(map(parameter_names, texts)):
         interpreter.parameters.check(texts)
     for name in values["read"]:
-        check_script(name)
+        if name != "-":
+            check_script(name)
     if _is_prompt(call, statements):
         if values["transaction"]:
             raise ConfigurationError("--transaction is only for scripts")
@@ -320,6 +321,11 @@ def _run_inputs(interpreter: Interpreter, call: Call, statements: Sequence[str])
     if not inputs:
         interpreter.run_lines(call.environment.stdin)
     for option, text in inputs:
-        run = interpreter.run if option == "execute" else interpreter.run_file
-        if not run(text):
+        if option == "execute":
+            goes_on = interpreter.run(text)
+        elif text == "-":
+            goes_on = interpreter.run_lines(call.environment.stdin)
+        else:
+            goes_on = interpreter.run_file(text)
+        if not goes_on:
             return
