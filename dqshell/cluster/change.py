@@ -97,7 +97,7 @@ class _StepRunner:
         except Refused as error:
             if not self._force:
                 raise
-            self._listener.warning(f"forced, although {step.failure}")
+            self._listener.caveat(f"forced, although {step.failure}")
             self._listener.detail(error.advice)
         self.is_proven = False
         return f"{self._move_leadership(step)} leads"

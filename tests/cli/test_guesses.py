@@ -49,7 +49,7 @@ def run(cluster, database, tmp_path, monkeypatch):
         ("DB --csv --header 'SELECT 1'", "DB -f csv -header 'SELECT 1'"),
         ("DB --command 'SELECT 1'", "DB -e 'SELECT 1'"),
         ("'SELECT 1' -d DB", "DB 'SELECT 1'"),
-        ("leader -f json", "nodes -f json"),
+        ("leader --json", "leader -f json"),
         ("nodes --no-headers", "nodes -f list"),
         ("query DB 'SELECT 1'", "DB 'SELECT 1'"),
         ("DB describe books", "DB 'describe books'"),

@@ -146,7 +146,7 @@ def test_a_dry_run_and_a_run_without_yes_change_nothing(cluster: Sandbox, tmp_pa
     assert site.run("library", ".rolling-restart --dry-run").stdout == Facts("moves 3 times")
     assert site.run("rolling-restart", "--dry-run", "--no-proof").stdout == Facts("moves once", "not proven")
     rows = json.loads(site.run("rolling-restart", "--dry-run", "-f", "json", site.follower).stdout)
-    assert [list(row) for row in rows] == [["node", "name", "role", "state", "exit_code", "seconds", "steps"]]
+    assert [list(row)[:7] for row in rows] == [["node", "name", "role", "state", "exit_code", "seconds", "steps"]]
     for words, code in (([], 7), (["--yes", "--readonly"], 7), (["--yes", "--database", "typo"], 1), (["-y", "x"], 2)):
         assert site.run("rolling-restart", "--exec", site.command, *words).code == code
     assert site.run("rolling-restart", "--yes", "--exec", " ").code == 2

@@ -104,7 +104,7 @@ def _repaired(words: list[str], mistakes: int = _MOST_MISTAKES) -> list[str] | N
     typed_name = name.split() if len(rest) < len(words) else []
     # Each guess mends one mistake. If the command still refuses it, there may be another one.
     guesses = [[*typed_name, *guess] for guess in _guesses(command, rest)]
-    if name == "leader":  # it prints only an address; `nodes` has the formats, and --watch
+    if name == "leader":  # only `nodes` has --watch
         guesses.append(["nodes", *rest])
     return next(filter(None, (_repaired(guess, mistakes - 1) for guess in guesses)), None)
 
