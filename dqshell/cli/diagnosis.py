@@ -59,6 +59,8 @@ def tracing(path: str, with_values: bool, is_option: bool, warn: Callable[[str],
     """
     file = TraceFile(path, with_values, warn)
     try:
+        if path == "-":  # from the variable; the option has refused it
+            raise OSError(errno.EINVAL, "standard output is only for results")
         file.open()
     except OSError as error:
         if is_option and error.errno not in (errno.ENOSPC, errno.EDQUOT):

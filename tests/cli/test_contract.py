@@ -185,6 +185,7 @@ def test_a_dash_is_standard_input_or_output(cluster: Sandbox, database: str) -> 
     assert within(*servers, "import", database, "-", "--table", "t", "-H", stdin="n\none\n").code == 0
     assert within(*servers, "export", database, "t", "-o", "-").stdout == "one\n"
     assert within(*servers, database, "--read", "-", "-e", "SELECT 2", stdin="SELECT 1;").stdout == "1\n2\n"
+    assert "only for results" in within(*servers, "leader", DQSHELL_TRACE="-").stderr
     assert not Path("-").exists()
 
 

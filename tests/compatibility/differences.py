@@ -44,15 +44,11 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
-        'If no node answered, `health` claimed "no quorum", which it could not know.',
-        {"ec9dea1": "test_failures_are_told_one_after_the_other"},
-    ),
-    Difference(
         "Fields, settings and errors were missing. They were added after the others; these tests allow no more.",
         {
             "ec9dea1": """test_nodes_in_json_has_a_fixed_set_of_keys_for_every_node
                 test_nodes_in_other_formats_shows_the_same test_the_dot_commands_do_the_same_as_the_commands
-                test_a_cluster_that_is_well_exits_with_0 test_the_list_has_every_code
+                test_a_cluster_that_is_well_exits_with_0
                 test_a_dry_run_and_a_run_without_yes_change_nothing""",
             "45629e6": "test_every_setting_is_shown_with_its_origin",
             "e150fa5": "test_a_program_gets_an_object_for_each_directory test_every_class_of_a_failure_has_a_row",
@@ -62,8 +58,6 @@ DIFFERENCES = [
     Difference(
         "Harmless input was refused, and now works.",
         {
-            "ec9dea1": """test_every_command_takes_those_options_of_sqlite3_that_it_can_obey
-                test_a_guess_names_a_line_that_is_understood test_the_line_that_is_named_works""",
             "45629e6": "test_a_mistyped_table_is_an_error",
             "e150fa5": """test_a_key_that_comes_late_is_refused_with_its_line test_a_setting_of_sqlite3_is_not_ignored
                 test_a_write_and_a_database_belong_together""",
