@@ -20,6 +20,7 @@ rows, so that is all that we ever write.
     guards        warns of SQL that Kubernetes would not notice
 
     stall         whether the controllers still react to changes
+    ending_claims claims that are being deleted, and how to keep them
     compaction    whether it has fallen behind
     clock         the time of a revision, from leases
     catalog       the resources of one cluster, and its objects as the API serves them

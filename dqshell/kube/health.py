@@ -7,13 +7,22 @@ from time import time
 from ..cluster.product_health import ProductFindings
 from ..products import Product
 from ..system.shell_command import shell_command
+from ..wording import counted
 from .compaction import compaction_of
+from .ending_claims import ending_claims, rescues
 from .stall import NO_MANAGER, Query, pulse_of, stall_of
 
 
 def health_findings(query: Query, product: Product | None) -> ProductFindings:
-    """Takes five short queries if all is well. Raises Error."""
+    """Takes a few short queries if all is well. Raises Error."""
     found = ProductFindings()
+    claims = ending_claims(query)
+    for rescue in rescues(claims.found.values()):
+        findings = found.problems if rescue.loses_data else found.warnings
+        findings.append(str(rescue))
+    if claims.unreadable:
+        unreadable = counted(claims.unreadable, "claim")
+        found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
     pulse = pulse_of(query)
     if pulse.time is not None:
         if stall := stall_of(query, product):

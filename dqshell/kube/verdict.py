@@ -11,6 +11,7 @@ from time import time
 from ..system.shell_command import shell_command
 from ..wording import counted, listed, plural
 from .contents import Contents
+from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .resources import split
 from .stall import NO_MANAGER, Pulse, pulse_of, stalled_watch
@@ -60,7 +61,10 @@ def judge(kine: Kine, usage: Usage, contents: Contents, is_running: bool) -> Ver
     has_revisions = bool(usage.compaction.revision)
     pulse = pulse_of(kine.query)
     stalls = [pulse.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
+    claims = ending_claims(kine.query).found.values()
     causes = [
+        # These come first, because the cure of another finding may end a claim's last pod.
+        *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
         *(Cause(stall.what, stall.cure, stall.command) for stall in stalls if stall),
         *_damage(contents),
         *_stuck(find_stuck(kine, pulse.time or time())),
@@ -85,7 +89,7 @@ def _scope(usage: Usage, contents: Contents, pulse: Pulse) -> tuple[list[str], l
         unchecked.append(NO_MANAGER)
     if usage.rate is not None:
         checked.append("the rate of writes")
-    checked += ["namespaces that are being deleted", "APIServices"]
+    checked += ["claims that are being deleted", "namespaces that are being deleted", "APIServices"]
     if encrypted := contents.encrypted.total():
         checked.append("clear text beside encrypted values")
         unchecked.append(f"{counted(encrypted, 'encrypted value')}, which only the API server can read")

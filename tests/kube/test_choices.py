@@ -265,7 +265,7 @@ def test_things_that_exist_keep_their_size_and_place(present, wanted, result):
 
 
 def test_a_policy_that_the_backup_sets_to_retain_needs_no_command_afterwards():
-    assert plans.plan(restoring([DISK], [volume(DATA, "Retain")])[1], may_erase=False).later == []
+    assert plans.plan(restoring([DISK], [volume(DATA, "Retain")])[1], may_erase=False).retained == []
 
 
 @pytest.mark.parametrize(("now", "then"), [(True, False), (False, True)])
@@ -387,7 +387,7 @@ DOG = thing("example.com/v1/Dog", "shop/rex")
         ([A, Gone(A), made_again(A), terminating(made_again(A))], A, "cancel a", []),
         ([terminating(with_metadata(DISK, finalizers=["kubernetes.io/pv-protection"]))], DISK, "cancel disk", []),
         ([A, terminating(A), Gone(A), CHILD, Gone(CHILD)], A, "create a", []),
-        ([A, terminating(SHOP), B, Gone(A, B, SHOP)], SHOP, "create a, create shop", []),
+        ([A, terminating(SHOP), B, Gone(A, B, SHOP)], SHOP, "create a, create shop", ["shop/b"]),
         ([claim(disk=""), Gone(DATA)], DATA, "create data-db-0", []),
         ([terminating(A), COMPACTION, Gone(A)], A, "create a", ["shop/a"]),
         ([DATA, DISK, Gone(DATA)], DATA, "create data-db-0", []),

@@ -11,6 +11,7 @@ from dqshell.errors import Refused
 from dqshell.kube.resources import BUILT_IN
 from dqshell.kube.writing import plans
 from dqshell.kube.writing.declared import ObjectState
+from dqshell.kube.writing.old_policies import policy_advice
 from dqshell.kube.writing.references import references_of
 from dqshell.kube.writing.steps import Action
 from tests.facts import Facts
@@ -48,21 +49,23 @@ def creating_encrypted(draft, obj):
 # Volumes.
 
 UNTOUCHED, KEEPS_CLAIM, LOSES_CLAIM = "untouched", "keeps its claim", "loses its claim"
+CLAIM_ENDS = "somebody else has deleted its claim"
 
 
 def protected(plan):
     return [step.key.name for step in plan.steps if step.action is Action.RETAIN]
 
 
-def patches(plan):
+def patches(table, plan):
     """For each command that sets a policy again: the volumes, the policy, and whether it acts only on bound ones."""
-    found = []
-    for words in (shlex.split(line) for line in plan.later if line.split()[0] == "kubectl"):
-        *tests, change = json.loads(words[-1])
+    table.carry_out(plan)
+    found, lines = [], policy_advice(table.kine, plan.retained)
+    for words in (shlex.split(line) for line in lines if line.split()[0] == "kubectl"):
+        test, change = json.loads(words[-1])
         assert (words[1:3], words[-3:-1]) == (["patch", "pv"], ["--type=json", "-p"])
         assert (change["op"], change["path"]) == ("replace", "/spec/persistentVolumeReclaimPolicy")
-        assert tests in ([], [{"op": "test", "path": "/status/phase", "value": "Bound"}])
-        found.append((words[3:-3], change["value"], bool(tests)))
+        assert test in [{"op": "test", "path": "/status/phase", "value": phase} for phase in ("Bound", "Released")]
+        found.append((words[3:-3], change["value"], test["value"] == "Bound"))
     return found
 
 
@@ -79,8 +82,15 @@ def patches(plan):
         ([DATA], {"change": [labelled(SHOP)]}, UNTOUCHED),
         ([DATA, A], {"delete": [A]}, UNTOUCHED),
         ([A], {"delete": [A]}, UNTOUCHED),
-        ([terminating(DATA), A], {"delete": [A]}, LOSES_CLAIM),
-        ([terminating(DATA), A], {"change": [labelled(A)]}, LOSES_CLAIM),
+        ([terminating(DATA), A], {"delete": [A]}, CLAIM_ENDS),
+        ([terminating(DATA), A], {"change": [labelled(A)]}, CLAIM_ENDS),
+        ([terminating(SHOP), DATA, A], {"delete": [A]}, CLAIM_ENDS),
+        ([OWNED, terminating(A), DB], {"delete": [DB]}, CLAIM_ENDS),
+        ([], {"create": [OWNED]}, CLAIM_ENDS),
+        ([terminating(DATA)], {"create": [DB]}, CLAIM_ENDS),
+        ([terminating(DATA)], {"create": [cat("tom", claimName="data-db-0")]}, CLAIM_ENDS),
+        ([], {"create": [DB]}, CLAIM_ENDS),
+        ([DATA], {"create": [DB]}, UNTOUCHED),
         ([terminating(DATA)], {"create": [A]}, UNTOUCHED),
         ([terminating(DATA), ELSEWHERE], {"delete": [ELSEWHERE]}, UNTOUCHED),
         ([OWNED, A], {"delete": [A]}, LOSES_CLAIM),
@@ -98,10 +108,10 @@ def test_a_volume_is_protected_if_the_plan_reaches_its_claim(present, steps, fat
     table = table_with(SHOP, DISK, other, volume(other), thing("PersistentVolume", "free"), *present)
     plan, erasing = table.plan(**steps), table.plan(**steps, may_erase=True)
     if fate == UNTOUCHED:
-        assert (protected(plan), plan.later, protected(erasing), erasing.erased) == ([], [], [], [])
+        assert (protected(plan), plan.retained, protected(erasing), erasing.erased) == ([], [], [], [])
         return
     assert (protected(plan), plan.erased) == (["disk"], [])
-    assert patches(plan) == [(["disk"], "Delete", fate == KEEPS_CLAIM)]
+    assert patches(table, plan) == ([] if fate == CLAIM_ENDS else [(["disk"], "Delete", fate == KEEPS_CLAIM)])
     assert (protected(erasing), erasing.erased) == ((["disk"], []) if fate == KEEPS_CLAIM else ([], ["disk"]))
 
 
@@ -125,7 +135,7 @@ def test_an_encrypted_claim_is_taken_for_that_of_its_volume(may_erase):
 @pytest.mark.parametrize("may_erase", [False, True])
 def test_a_retained_volume_is_neither_shown_nor_given_up(may_erase):
     plan = table_with(DATA, volume(DATA, "Retain")).plan(delete=[DATA], may_erase=may_erase)
-    assert (protected(plan), plan.erased, plan.later) == ([], [], [])
+    assert (protected(plan), plan.erased, plan.retained) == ([], [], [])
 
 
 @pytest.mark.parametrize("may_erase", [False, True])
@@ -133,14 +143,14 @@ def test_a_retained_volume_is_neither_shown_nor_given_up(may_erase):
 def test_a_volume_is_always_written_with_retain(present, action, may_erase):
     table = table_with(*present)
     plan = table.plan(**{action: [labelled(DISK)]}, may_erase=may_erase)
-    table.carry_out(plan)
+    commands = patches(table, plan)
     assert table.stored(DISK) == state(labelled(volume(DATA, "Retain"))).object
-    assert (len(protected(plan)), plan.erased, patches(plan)) == (len(present), [], [(["disk"], "Delete", False)])
+    assert (len(protected(plan)), plan.erased, commands) == (len(present), [], [(["disk"], "Delete", False)])
 
 
 def test_a_deleted_volume_is_protected_and_needs_no_command_afterwards():
     plan = table_with(DISK).plan(delete=[DISK], may_erase=True)
-    assert (protected(plan), plan.erased, plan.later) == (["disk"], [], [])
+    assert (protected(plan), plan.erased, plan.retained) == (["disk"], [], [])
 
 
 def test_a_custom_resource_that_looks_like_a_volume_is_written_as_it_is():
@@ -153,7 +163,7 @@ def test_a_custom_resource_that_looks_like_a_volume_is_written_as_it_is():
 def test_each_old_policy_gets_its_own_command():
     claims = [claim(name, name) for name in "abc"]
     table = table_with(*claims, *map(volume, claims, ["Delete", "Recycle", "Delete"]))
-    assert patches(table.plan(delete=claims)) == [(["a", "c"], "Delete", False), (["b"], "Recycle", False)]
+    assert patches(table, table.plan(delete=claims)) == [(["a", "c"], "Delete", False), (["b"], "Recycle", False)]
 
 
 def test_each_volume_that_is_given_up_is_named_and_the_others_are_protected():

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
-from ...errors import Cancelled, Error, ExitCode, Partial, PartlyDone, Refused, partly_done
+from ...errors import Cancelled, Error, ExitCode, Interrupted, Partial, PartlyDone, Refused, partly_done
 from ...kube.kine import Kine
 from ...kube.writing import plans, second_look
 from ...kube.writing.draft import Draft
+from ...kube.writing.old_policies import policy_advice
+from ...kube.writing.ownership import adoption
 from ...kube.writing.statements import Written, write
 from ...kube.writing.steps import Action, Step
+from ...kube.writing.volumes import Retained, named_volumes
 from ...output.console import Console
 from ...sql.executor import check_reads
 from ...system.interrupts import sleep
@@ -94,20 +97,35 @@ def _question(plan: plans.WritePlan) -> str:
 
 def _write(console: Console, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft]) -> plans.WritePlan:
     """Write the plan, and report on it. Returns the last plan that was written. Raises Error."""
-    written, later = Written(), list(plan.later)
+    written, retained = Written(), {volume.key: volume for volume in plan.retained}
+    owners_are_set = False
     try:
         write(kine, plan.groups, written, console.progress)
         if plan.races_a_deletion and written.done:
             plan = _remainder(console, plan, make_draft, written)
-            later += plan.later
+            retained |= {volume.key: volume for volume in plan.retained}
             write(kine, plan.groups, written, console.progress)
+        _set_owners(console, kine, written)
+        owners_are_set = True
         console.detail(f"the longest write took {written.longest * 1000:.0f} ms")
-        undone = _report(console, kine, written) if written.done else []
-    finally:
-        for line in later if written.done else []:
-            console.line(line)
+        undone = _report(console, kine, written, list(retained.values())) if written.done else []
+    except Error as error:
+        if not owners_are_set and written.without_owners:
+            _warn_of_missing_owners(console, written.without_owners)
+        if changed := {retained[one.step.key] for one in written.done if one.step.key in retained}:
+            for line in _advice_after(error, kine, sorted(changed)):
+                console.line(line)
+        raise
     _check_complete(written, undone)
     return plan
+
+
+def _advice_after(error: Error, kine: Kine, volumes: list[Retained]) -> list[str]:
+    """Without another look at the claims, no command for their volumes is known to be safe."""
+    if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
+        with suppress(Cancelled, Error):
+            return policy_advice(kine, volumes)
+    return [f"Retain remains the reclaim policy of {named_volumes([volume.key.name for volume in volumes])}."]
 
 
 def _done_so_far(written: Written) -> str:
@@ -140,14 +158,32 @@ def _remainder(
     return plan
 
 
-def _report(console: Console, kine: Kine, written: Written) -> list[str]:
+def _set_owners(console: Console, kine: Kine, written: Written) -> None:
+    """Give the objects that were written without their owners these back, once the garbage collector knows them."""
+    if not written.without_owners:
+        return
+    adopted = Written()  # the report counts each object once
+    with _after_the_controllers(console, written, "setting the owners of objects"):
+        write(kine, adoption(kine, written.without_owners), adopted, console.progress)
+    if left := adopted.skipped | adopted.held_back:
+        _warn_of_missing_owners(console, left.values())
+
+
+def _warn_of_missing_owners(console: Console, steps: Iterable[Step]) -> None:
+    options.warn(console, f"{_keys(steps)} came back without ownerReferences, and may still lack them")
+
+
+def _report(console: Console, kine: Kine, written: Written, retained: list[Retained]) -> list[str]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
         look = second_look.second_look(kine, written.done)
+        advice = policy_advice(kine, retained) if retained else []
     if look.standing:
         console.line(_tally(look.standing, is_done=True))
     for remark in look.remarks:
         options.warn(console, remark)
+    for line in advice:
+        console.line(line)
     return look.undone
 
 

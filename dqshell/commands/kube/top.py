@@ -49,8 +49,9 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
     Lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
     far compaction lags behind. Then it checks every current value.
 
-    At the end, it reports the problems that it found, such as a stalled watch, damaged values, namespaces that stay
-    Terminating, too many pods or events, and clear text in a resource that should be encrypted.
+    At the end, it reports the problems that it found, such as volumes that are about to be erased, a stalled watch,
+    damaged values, namespaces that stay Terminating, too many pods or events, and clear text in a resource that should
+    be encrypted.
 
     With --watch, a terminal shows the writes live. A pipe or a file gets one line of JSON for each update.
 

@@ -4,8 +4,12 @@ Controllers act within a second on whatever state lies between two of our statem
 follows the references between objects, and leaves to the controllers what they derive.
 
     deletion, undeletion, restoration   choose the steps of a command
+    omissions    names what an undeletion leaves out
     plans        completes and sorts them
     obstacles    warns of what admission would have refused
+    ownership    keeps the garbage collector from deleting objects again
+    old_policies says how to set the policies of volumes back
+    pods         finds the pods that use a claim, or must be deleted
     volumes      sets the volumes that are concerned to Retain
     draft        collects the steps
     order        sorts steps by their references

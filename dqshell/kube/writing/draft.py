@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import cached_property
 
 from ..catalog import ObjectCatalog
+from ..ending_claims import EndingClaim, ending_claims
 from ..kine import Kine
 from ..protobuf import Object, Undecodable
 from ..resources import SERVICES
@@ -13,7 +15,7 @@ from ..values import Encrypted, decode, dig
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState
 from .editing import Path, without_deletion
 from .references import references_of
-from .steps import Action, Step, retained
+from .steps import CREATING, Action, Step, retained
 
 Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
@@ -104,7 +106,16 @@ class Draft:
 
     def new_uids(self) -> set[str]:
         """Return the uids of the objects that the steps create."""
-        return {step.references.uid for step in self.steps.values() if step.action in (Action.CREATE, Action.REPLACE)}
+        return {step.references.uid for step in self.steps.values() if step.action in CREATING}
+
+    def returning(self) -> list[Step]:
+        """Return the steps that bring an object back."""
+        return [step for step in self.steps.values() if step.action in (*CREATING, Action.CANCEL)]
+
+    @cached_property
+    def ending_claims(self) -> dict[str, EndingClaim]:
+        """The claims that are being deleted before the plan, by their keys."""
+        return ending_claims(self.kine.query).found
 
     def present(self, name: str) -> ObjectState | None:
         return ObjectState.of(self.kine.latest(name))

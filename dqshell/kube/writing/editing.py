@@ -15,6 +15,7 @@ Path = tuple[str, ...]  # the names of nested fields, as in JSON
 
 STATUS = ("status",)
 FINALIZERS = ("metadata", "finalizers")
+OWNERS = ("metadata", "ownerReferences")
 
 _OBJECT = 2  # the field of the envelope that holds the object
 # The API server adds these finalizers when a deletion begins.

@@ -7,16 +7,17 @@ from collections.abc import Iterator
 from ...system.shell_command import shell_command
 from ...wording import listed, plural
 from ..protobuf import Object
-from ..resources import DEFINITIONS, SERVICES, ObjectKey
+from ..resources import DEFINITIONS, SERVICES, ObjectKey, split
 from ..stall import stalled_watch
-from ..values import dig, records
-from .declared import CLAIMS, PODS, VOLUMES, ObjectState, states
+from ..values import dig, peek, records
+from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
-from .references import claim_of, references_of, volume_of
-from .steps import RETAIN, Action, Step, policy_of
+from .pods import pods_with_other_volume
+from .references import claim_of, volume_of
+from .steps import CREATING, RETAIN, Action, Step, policy_of
 from .volumes import named_volumes
 
-_NAMED = 10  # ports in a sentence
+_NAMED = 10  # ports or Jobs in a sentence
 
 
 def obstacles(draft: Draft) -> Iterator[str]:
@@ -30,6 +31,7 @@ def obstacles(draft: Draft) -> Iterator[str]:
         if state.key.path == CLAIMS.path and draft.action(name) is not Action.CHANGE:
             yield from _of_claim(draft, state)
     yield from _of_volumes(draft, [state for state in draft.written.values() if state.key.path == VOLUMES.path])
+    yield from _of_jobs(draft)
     services = [state for state in draft.written.values() if state.key.path == SERVICES.path]
     if services:
         yield from _of_services(draft, services)
@@ -39,7 +41,11 @@ def _missing_parents(draft: Draft, step: Step) -> Iterator[str]:
     key, owners = step.key, step.references.owners
     if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
         owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
-        yield f"Kubernetes will delete {key} again, because its owner {owner} is gone: undelete that first"
+        advice = "Undelete that first"
+        name = draft.owner_name(key.namespace, owners[0])
+        if draft.present(name) is None and (owner_key := split(name)):
+            advice += f": {shell_command('dqshell', 'kube', 'undelete', *owner_key.words)}"
+        yield f"Kubernetes will delete {key} again, because its owner {owner} is gone. {advice}"
     lacks_definition = "/" in key.path and not draft.catalog.at(key.path).kind
     if lacks_definition and DEFINITIONS.key("", key.resource.full_name) not in draft.steps:
         yield f"no API will serve {key} until the definition {key.resource.name} is back"
@@ -57,19 +63,25 @@ def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
     elif draft.action(name) is not Action.CREATE and _is_being_erased(volume):
         yield f"the volume {shown} has already been released, so Kubernetes may have erased its data"
     replaced = draft.present(claim.name) if draft.action(claim.name) is Action.REPLACE else None
-    if replaced and volume_of(replaced) != name and (pods := _users(draft, claim)):
-        restart = shell_command("kubectl", "delete", "pod", *pods, "-n", claim.key.namespace)
-        yield f"running pods keep the current volume of {claim.key} until they are recreated: {restart}"
+    if replaced and volume_of(replaced) != name:
+        yield from pods_with_other_volume(draft, claim)
 
 
 def _is_being_erased(volume: ObjectState) -> bool:
     return policy_of(volume) != RETAIN and dig(volume.object, "status", "phase") in ("Released", "Failed")
 
 
-def _users(draft: Draft, claim: ObjectState) -> list[str]:
-    """Name the pods that mount a claim, and that the plan leaves as they are."""
-    pods = states(draft.kine, draft.kine.heads(f"{PODS.prefix}{claim.key.namespace}/"))
-    return [pod.key.name for pod in pods if claim.name in references_of(pod).uses and pod.name not in draft.steps]
+def _of_jobs(draft: Draft) -> Iterator[str]:
+    jobs = [step for step in draft.steps.values() if step.key.path == "jobs" and step.action in CREATING]
+    if names := [str(step.key) for step in jobs if _will_run(peek(step.new_value(b"")))]:
+        yield f"a Job that comes back unfinished will run again, even if it has finished since: {listed(names, _NAMED)}"
+
+
+def _will_run(job: Object) -> bool:
+    if not job or dig(job, "spec", "suspend") or dig(job, "status", "completionTime"):
+        return False
+    reached = [one.get("type") for one in records(job, "status", "conditions") if one.get("status") == "True"]
+    return "Complete" not in reached and "Failed" not in reached
 
 
 def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:

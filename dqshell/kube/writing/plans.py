@@ -10,8 +10,9 @@ from .declared import states
 from .draft import Draft
 from .obstacles import obstacles
 from .order import Group, in_order
+from .ownership import defer_owners
 from .steps import Action, Step
-from .volumes import protection
+from .volumes import Retained, protection
 
 CONTAINERS = (NAMESPACES.path, DEFINITIONS.path)  # when one of them is deleted, a controller deletes its contents
 # The fields with the numbers of pods that a workload wants, and has.
@@ -29,7 +30,7 @@ class WritePlan:
     groups: list[Group]
     warnings: list[str]  # what else will happen, or will not
     erased: list[str]  # the volumes whose data Kubernetes may erase
-    later: list[str]  # how to set the old policies of volumes again
+    retained: list[Retained]  # the volumes that get Retain in place of another policy
     is_partial: bool  # something that was asked for cannot be written
 
     @property
@@ -44,10 +45,11 @@ class WritePlan:
 
 def plan(draft: Draft, may_erase: bool) -> WritePlan:
     """Protect the volumes, and sort the steps. Raises Error."""
+    defer_owners(draft)
     volumes = protection(draft, may_erase)
     groups = in_order([*volumes.steps, *draft.steps.values()])
-    warnings = list(dict.fromkeys([*draft.warnings, *obstacles(draft)]))
-    return WritePlan(groups, warnings, volumes.erased, volumes.later, draft.is_partial)
+    warnings = list(dict.fromkeys([*draft.warnings, *obstacles(draft), *volumes.warnings]))
+    return WritePlan(groups, warnings, volumes.erased, volumes.retained, draft.is_partial)
 
 
 def remainder(first: WritePlan, draft: Draft) -> WritePlan:

@@ -16,7 +16,8 @@ from ..resources import BUILT_IN, NAMESPACES, ROOT, ObjectKey
 from ..values import dig, peek
 from .declared import CLAIMS, NODES, PODS, REVISIONS, VOLUMES, ObjectState, is_derived, lasting, states
 from .draft import Draft, Edit
-from .editing import STATUS, Path, with_field, with_field_of
+from .editing import OWNERS, STATUS, Path, with_field, with_field_of
+from .pods import stuck_pods
 from .references import claim_of
 from .steps import RETAIN, policy_of
 
@@ -147,6 +148,8 @@ class _Restoration:
             edit = partial(_set_back, load, kept)
         if present.key.path == VOLUMES.path and wanted.object and policy_of(wanted) == RETAIN != policy_of(present):
             self._draft.to_retain.add(present.name)
+        if present.key.path == "statefulsets":
+            self._draft.warnings += stuck_pods(self._draft, wanted)
         if present.is_terminating and wanted.object:
             self._draft.cancel(present, edit)
         else:
@@ -158,7 +161,7 @@ class _Restoration:
         if uids[1] and uids[0] != uids[1]:  # a volume returns to its old claim
             return _LABELS, ("spec", "claimRef")
         if present.key.path == CLAIMS.path:  # its owner may come back, too
-            return _LABELS, ("metadata", "ownerReferences")
+            return _LABELS, OWNERS
         return (_LABELS,)
 
     def _kept_fields(self, present: ObjectState) -> tuple[Path, ...]:

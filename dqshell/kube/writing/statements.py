@@ -18,6 +18,7 @@ from ...system.interrupts import sleep
 from ...system.log import Logger
 from ..kine import Kine
 from .declared import ObjectState
+from .editing import OWNERS, with_field
 from .order import Group
 from .references import stem_of
 from .steps import Action, Conflict, NewRow, Step
@@ -65,6 +66,10 @@ class Written:
     skipped: dict[str, Step] = field(default_factory=dict)  # their keys had changed in the meantime
     held_back: dict[str, Step] = field(default_factory=dict)  # they need a step that was skipped
     longest: float = 0.0  # the seconds of the slowest statement
+
+    @property
+    def without_owners(self) -> list[Step]:
+        return [one.step for one in self.done if one.step.defers_owners]
 
 
 class _Ready(NamedTuple):
@@ -160,7 +165,10 @@ def _prepare(kine: Kine, batch: Group, written: Written, missing: set[str]) -> l
             _skip(step, written.skipped, missing)
             continue
         if new_rows:
-            fingerprint = ObjectState(step.name, new_rows[-1].value or b"").fingerprint(step.ignored)
+            value = new_rows[-1].value or b""
+            fingerprint = ObjectState(step.name, value).fingerprint(step.ignored)
+            if step.defers_owners:
+                new_rows[-1] = new_rows[-1]._replace(value=with_field(value, OWNERS, None))
             ready.append(_Ready(step, row.id if row else 0, new_rows, fingerprint))
     return ready
 

@@ -26,6 +26,9 @@ class Action(Enum):
     CANCEL = "cancel"  # cancel a deletion that has begun
 
 
+CREATING = (Action.CREATE, Action.REPLACE)
+
+
 class Conflict(Exception):
     """Somebody has changed the object since the plan was made."""
 
@@ -53,6 +56,7 @@ class Step:
     seen_uid: str = ""
     ignored: tuple[Path, ...] = ()  # fields that are left to a controller, and so are no part of the fingerprint
     is_shown: bool = True  # False for a volume that has Retain already, and is only checked again
+    defers_owners: bool = False  # it is written without its owners at first; see ownership.py
 
     def rows(self, present: ObjectState | None, kine: Kine) -> list[NewRow]:
         """Return the rows that carry out the step; none if the key is already as it should be. Raises Conflict."""

@@ -14,8 +14,9 @@ from ..values import dig, is_being_deleted, peek
 from .declared import CLAIMS, PODS, REVISIONS, ObjectState, is_derived, lasting, states
 from .draft import Draft
 from .editing import FINALIZERS, with_field_of, without_deletion
+from .omissions import omissions, recently_deleted
 from .plans import CONTAINERS
-from .references import volume_of
+from .references import stem_of, volume_of
 from .steps import Action
 
 _FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
@@ -68,7 +69,9 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
     _bring_back_declared(draft, source, _companions(kine, source, former))
     if present and present.is_terminating:
         _cancel_all(draft, present)
+    _bring_back_claims_of_sets(draft, source)
     _bring_back_volumes(draft, source)
+    draft.warnings += omissions(draft, source, _expected(draft, source, former))
     return draft
 
 
@@ -198,6 +201,15 @@ def _owned(owners: list[ObjectState], candidates: Iterable[ObjectState]) -> Iter
             yield owned
 
 
+def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
+    """Yield the keys of the claims that the returning workloads use, and of what a container had just lost."""
+    for step in draft.returning():
+        yield from (name for name in step.references.uses if name.startswith(CLAIMS.prefix))
+    if former.state.key.path in CONTAINERS and former.since:
+        contents = (head for head, key in lasting(source.heads(ROOT)) if _contains(former.state.key, key))
+        yield from recently_deleted(source, contents, former.since)
+
+
 # Steps.
 
 
@@ -252,6 +264,18 @@ def _cancel_all(draft: Draft, present: ObjectState) -> None:
         # What was being deleted before that stays so.
         if state.name not in draft.steps and dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun:
             _cancel(draft, state, state)
+
+
+def _bring_back_claims_of_sets(draft: Draft, source: Kine) -> None:
+    """The claims of a StatefulSet cannot wait for a second command: it would make empty ones in their place."""
+    for stem in [stem for step in draft.returning() for stem in step.references.claim_stems]:
+        for head in source.heads(stem):
+            present = draft.present(head.name)
+            if stem_of(head.name) != stem or head.name in draft.steps or (present and not present.is_terminating):
+                continue
+            former = _former(draft.kine, source, head.name, present)
+            if former and not is_derived(former.state, source) and draft.present(volume_of(former.state)):
+                _bring_back(draft, former.state)
 
 
 def _bring_back_volumes(draft: Draft, source: Kine) -> None:

@@ -6,17 +6,17 @@ plan may touch gets the policy Retain first. Only a person sets the old policy a
 
 from __future__ import annotations
 
-import json
-from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from typing import NamedTuple
 
 from ...errors import Refused
-from ...system.shell_command import shell_command
 from ...wording import listed, plural
-from ..resources import NAMESPACES, split
+from ..ending_claims import EndingClaim, rescues
+from ..resources import NAMESPACES, ObjectKey, split
 from ..values import dig, encryption
-from .declared import CLAIMS, POLICY, VOLUMES, ObjectState, states
+from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .references import claim_of, references_of, stem_of, volume_of
 from .steps import RETAIN, Action, Step, policy_of
@@ -25,13 +25,30 @@ _NAMED = 10  # volumes in a sentence
 _REMOVING = (Action.DELETE, Action.REPLACE)
 
 
+class Fate(Enum):
+    """What becomes of a volume's claim."""
+
+    KEEPS_CLAIM = auto()
+    CLAIM_ENDS = auto()  # somebody else has deleted the claim, and it may still be wanted
+    LOSES_CLAIM = auto()
+
+
+class Retained(NamedTuple):
+    """A volume that gets the policy Retain."""
+
+    key: ObjectKey
+    old_policy: str
+    fate: Fate
+
+
 @dataclass
 class Protection:
     """What a plan does for volumes."""
 
     steps: list[Step] = field(default_factory=list)
     erased: list[str] = field(default_factory=list)  # the volumes that the user has given up
-    later: list[str] = field(default_factory=list)  # sentences and commands for setting the old policies again
+    retained: list[Retained] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)  # about the claims whose deletion goes on
 
 
 def protection(draft: Draft, may_erase: bool) -> Protection:
@@ -41,23 +58,30 @@ def protection(draft: Draft, may_erase: bool) -> Protection:
     written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
-    reach = _Reach(draft)
-    old_policies: dict[tuple[str, bool], list[str]] = defaultdict(list)  # by policy, and whether they keep their claim
+    reach = Reach(draft)
     for name, volume in (present | written).items():
         if not volume.object or not (name in draft.to_retain or reach.concerns(volume)):
             continue
-        keeps_claim = reach.keeps_claim(volume)
+        fate = reach.fate(volume)
         policy = policy_of(volume)
-        if may_erase and not keeps_claim and policy != RETAIN and name not in draft.steps:
+        if may_erase and fate is not Fate.KEEPS_CLAIM and policy != RETAIN and name not in draft.steps:
             result.erased.append(volume.key.name)
             continue
         if name in present and present[name].object:
             result.steps.append(_retaining(present[name]))
         if policy != RETAIN and name not in draft.to_retain and draft.action(name) is not Action.DELETE:
-            old_policies[policy, keeps_claim].append(volume.key.name)
-    for (policy, keeps_claim), names in old_policies.items():
-        result.later += _setting_again(names, policy, keeps_claim)
+            result.retained.append(Retained(volume.key, policy, fate))
+    protected = {step.key.name for step in result.steps}
+    result.warnings = [str(rescue) for rescue in rescues(_still_ending(draft, protected))]
     return result
+
+
+def _still_ending(draft: Draft, protected: set[str]) -> Iterator[EndingClaim]:
+    """Yield the claims whose deletion the plan does not cancel or complete."""
+    for name, claim in draft.ending_claims.items():
+        namespace_ends = claim.namespace_is_terminating and NAMESPACES.key("", claim.key.namespace) not in draft.steps
+        if name not in draft.steps and (claim.is_terminating or namespace_ends):
+            yield replace(claim, namespace_is_terminating=namespace_ends, gets_retain=claim.volume in protected)
 
 
 def _retaining(volume: ObjectState) -> Step:
@@ -65,7 +89,7 @@ def _retaining(volume: ObjectState) -> Step:
     return Step(Action.RETAIN, volume.name, volume.key, references_of(volume), size, volume.lease, is_shown=is_shown)
 
 
-class _Reach:
+class Reach:
     """Tells which claims the steps of a draft reach, directly or through what controllers do because of them."""
 
     def __init__(self, draft: Draft) -> None:
@@ -74,6 +98,8 @@ class _Reach:
         steps = draft.steps.values()
         self._namespaces = {step.key.namespace for step in steps if step.action is not Action.CREATE}
         self._stems = {stem for step in steps if step.references.deletes_claims for stem in step.references.claim_stems}
+        returning = [step.references for step in draft.returning()]
+        self._used = {name for references in returning for name in (*references.uses, *references.claim_stems)}
 
     def concerns(self, volume: ObjectState) -> bool:
         draft, name = self._draft, claim_of(volume)
@@ -83,22 +109,36 @@ class _Reach:
             return True
         claim = self._claims.get(name)
         if claim is None:
-            return False
-        if claim.is_terminating and claim.key.namespace in self._namespaces:
-            return True  # it ends with the last pod that uses it
+            return self._is_wanted(name)
+        # It ends with the last pod that uses it.
+        if (claim.key.namespace in self._namespaces or self._is_wanted(name)) and self._is_ending(claim):
+            return True
         return any(owner in draft.steps for owner in self._owners(claim))
 
-    def keeps_claim(self, volume: ObjectState) -> bool:
-        """Whether the volume will be bound to a claim that nothing is about to delete."""
+    def fate(self, volume: ObjectState) -> Fate:
         draft, name = self._draft, claim_of(volume)
         claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
-        if claim is None or claim.is_terminating or self._action_on_namespace(name) is Action.DELETE:
-            return False
-        if any(draft.action(owner) is Action.DELETE for owner in self._owners(claim)):
-            return False
+        if claim is None:
+            return Fate.CLAIM_ENDS if self._is_wanted(name) and name not in draft.steps else Fate.LOSES_CLAIM
+        if claim.uid and dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
+            return Fate.LOSES_CLAIM
+        if self._is_ending(claim):
+            return Fate.CLAIM_ENDS
+        if Action.DELETE in (self._action_on_namespace(name), *map(draft.action, self._owners(claim))):
+            return Fate.LOSES_CLAIM
         if claim.owners and not any(draft.has_owner_afterwards(claim.key.namespace, owner) for owner in claim.owners):
-            return False
-        return not claim.uid or dig(volume.object, "spec", "claimRef", "uid", of=str) in (claim.uid, "")
+            return Fate.CLAIM_ENDS if name in draft.steps else Fate.LOSES_CLAIM
+        return Fate.KEEPS_CLAIM
+
+    def _is_wanted(self, claim: str) -> bool:
+        """Whether a workload that comes back uses the claim."""
+        return claim in self._used or stem_of(claim) in self._used
+
+    def _is_ending(self, claim: ObjectState) -> bool:
+        """Whether the claim, its namespace or an owner is being deleted, and the plan leaves it at that."""
+        above = (NAMESPACES.key("", claim.key.namespace), *self._owners(claim))
+        untouched = (self._draft.present(name) for name in above if name not in self._draft.steps)
+        return claim.is_terminating or any(state and state.is_terminating for state in untouched)
 
     def _action_on_namespace(self, claim: str) -> Action | None:
         key = split(claim)
@@ -134,17 +174,3 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
 
 def named_volumes(names: list[str]) -> str:
     return f"the {plural(len(names), 'volume')} {listed(names, _NAMED)}"
-
-
-def _setting_again(names: list[str], policy: str, keeps_claim: bool) -> list[str]:
-    patch = [{"op": "replace", "path": "/" + "/".join(POLICY), "value": policy}]
-    if keeps_claim:
-        # With this test, the command does nothing to a volume that has no claim after all.
-        patch.insert(0, {"op": "test", "path": "/status/phase", "value": "Bound"})
-        what = f"Retain remains the reclaim policy of {named_volumes(names)}. To set {policy} again later, run:"
-    else:
-        what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
-    command = shell_command(
-        "kubectl", "patch", "pv", *names, "--type=json", "-p", json.dumps(patch, separators=(",", ":"))
-    )
-    return [what, f"  {command}"]

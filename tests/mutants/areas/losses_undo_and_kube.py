@@ -4,9 +4,9 @@ from tests.mutants.area import Area
 
 UNDO = "checks parents later identity script plan".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
-KUBE += "declared references editing".split()
+KUBE += "declared references editing ownership old_policies omissions pods".split()
 UNDO_TESTS = "identity references script triggers later reasons".split()
-KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion".split()
+KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion advice".split()
 
 AREAS = {
     "losses": Area(

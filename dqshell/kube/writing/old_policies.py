@@ -1,0 +1,71 @@
+"""Say how to set the old reclaim policies of volumes again, but only where that cannot erase data that are in use.
+
+The advice follows the table as it is after the writing, because a plan may have been written only in part. Each command
+also tests the phase of its volume, because it may be typed much later.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterable
+from enum import Enum, auto
+
+from ...system.shell_command import shell_command
+from ..kine import Kine
+from .declared import POLICY
+from .draft import Draft
+from .pods import may_be_mounted
+from .references import claim_of
+from .steps import RETAIN, policy_of
+from .volumes import Fate, Reach, Retained, named_volumes
+
+
+class _Use(Enum):
+    BOUND = auto()  # its claim stays
+    ENDING = auto()  # its claim is being deleted, or is not back
+    MOUNTED = auto()  # the plan has taken its claim, but not its pods
+    UNUSED = auto()
+
+
+def policy_advice(kine: Kine, volumes: Iterable[Retained]) -> list[str]:
+    """Return sentences and commands. Raises Error."""
+    now = Draft(kine)
+    reach = Reach(now)
+    groups: dict[tuple[str, _Use], list[str]] = defaultdict(list)
+    for key, policy, planned in volumes:
+        volume = now.present(key.resource.key("", key.name))
+        if volume is None or policy_of(volume) != RETAIN:
+            continue
+        fate = reach.fate(volume)
+        if planned is Fate.KEEPS_CLAIM and fate is Fate.KEEPS_CLAIM:
+            use = _Use.BOUND
+        elif planned is not Fate.LOSES_CLAIM or fate is Fate.CLAIM_ENDS:
+            use = _Use.ENDING
+        elif may_be_mounted(now, claim_of(volume)):
+            use = _Use.MOUNTED
+        else:
+            use = _Use.UNUSED
+        groups[policy, use].append(key.name)
+    return [line for (policy, use), names in groups.items() for line in _advice(names, policy, use)]
+
+
+def _advice(names: list[str], policy: str, use: _Use) -> list[str]:
+    remains = f"Retain remains the reclaim policy of {named_volumes(names)}."
+    if use is _Use.BOUND:
+        return [f"{remains} To set {policy} again later, run:", _command(names, policy, "Bound")]
+    if use is _Use.ENDING:
+        return [f"{remains} Do not set {policy} again before you have undeleted each claim: that would erase the data."]
+    if use is _Use.MOUNTED:
+        return [f"{remains} Pods may still use the data, which the old policy {policy} would erase."]
+    what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
+    return [what, _command(names, policy, "Released")]
+
+
+def _command(names: list[str], policy: str, phase: str) -> str:
+    patch = [
+        {"op": "test", "path": "/status/phase", "value": phase},
+        {"op": "replace", "path": "/" + "/".join(POLICY), "value": policy},
+    ]
+    text = json.dumps(patch, separators=(",", ":"))
+    return "  " + shell_command("kubectl", "patch", "pv", *names, "--type=json", "-p", text)

@@ -1,0 +1,64 @@
+"""Keep the garbage collector from deleting again what has come back.
+
+The collector remembers the uid of a deleted owner as absent, even after that owner is back. This does no harm until it
+examines one of the owner's objects, and it does that when it sees a reference to an object before the object itself.
+Each resource has its own watch, so the order of our rows does not prevent that. For example:
+
+    a custom resource    is remembered as absent
+    its Deployment       is examined, and deleted, if the collector sees the ReplicaSet first
+    its ReplicaSet
+
+So nothing may refer to the object in the middle until the collector has seen it. Its revisions are left out, because
+its controller makes the current one at once. Its other objects, such as claims, must be there from the start. They are
+written without their owners, and get them back some seconds later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+
+from ...wording import listed
+from ..kine import Kine
+from .declared import REVISIONS
+from .draft import Draft
+from .editing import OWNERS, with_field_of
+from .order import Group, in_order
+from .steps import CREATING, Action, Step
+
+_NAMED = 10  # objects in a sentence
+
+
+def defer_owners(draft: Draft) -> None:
+    """Drop or mark the steps whose references to their owners would come too early."""
+    created = [step for step in draft.steps.values() if step.action in CREATING]
+    in_the_middle = {step.references.uid: step for step in created if step.references.owners}
+    without_history = set()
+    for name, step in list(draft.steps.items()):
+        owners = [in_the_middle[uid] for uid in step.references.owner_uids if uid in in_the_middle]
+        if not owners or step.action in (Action.DELETE, Action.CANCEL):
+            continue
+        if step.key.path in REVISIONS and owners[0].key.resource.group == "apps":
+            del draft.steps[name]
+            without_history.add(str(owners[0].key))
+        else:
+            draft.steps[name] = replace(step, defers_owners=True)
+    if without_history:
+        draft.warnings.append(
+            f"the rollout history of {listed(sorted(without_history), _NAMED)} is left out. "
+            "With it, Kubernetes may delete a workload again that has an owner"
+        )
+
+
+def adoption(kine: Kine, written: Iterable[Step]) -> list[Group]:
+    """Return the steps that give these objects their owners back, if those still exist. Raises Error."""
+    draft = Draft(kine)
+    for step in written:
+        present = draft.present(step.name)
+        if present is None or present.is_terminating or present.uid != step.references.uid:
+            continue  # the second look reports it
+        if any(draft.has_owner_afterwards(step.key.namespace, owner) for owner in step.references.owners):
+            edit = partial(with_field_of, path=OWNERS, other=step.new_value(present.value))
+            draft.change(present, replace(present, value=edit(present.value)), edit)
+    return in_order(list(draft.steps.values()))
