@@ -1,6 +1,8 @@
-"""Accidents in a real Kubernetes, each mended by one `dqshell kube` command. The API server and the disk judge.
+"""Accidents in a real Kubernetes, each mended by a command of dqshell and by typing every command that it prints.
 
-    python -m tests.peers.kube_campaign RUNS [FIRST_SEED]
+    python -m tests.peers.kube_campaign RUNS [FIRST_SEED [STEP]]
+
+The API server and the disk judge. If STEP is the number of accidents, all runs have the same one.
 
 It needs the programs that ./dev peers fetches, and uses k8s-dqlite if that is on PATH. A seed chooses the workload, the
 accident and the command. It cannot choose when the controllers act, so a fault may need several runs to show again.
@@ -36,6 +38,8 @@ from tests.peers.kube_workload import (
 
 _AFTERMATH = 3  # seconds, in which the volume controller looks at each volume once more
 _POLICY = "persistentVolumeReclaimPolicy"
+_AT_ONCE = 9  # trials in one cluster
+_COMMAND = re.compile(r"(?:^ +|: )((?:kubectl|dqshell) .*)", re.MULTILINE)
 
 
 class Trial:
@@ -45,9 +49,10 @@ class Trial:
         self.cluster = cluster
         self.seed = seed
         turn, place = divmod(seed, len(ACCIDENTS))
-        self.happen, cures = ACCIDENTS[place]
+        self.happen, cures, self.add_to_workload = ACCIDENTS[place]
         self.cure = cures[turn % len(cures)]
         self.output = ""
+        self.typed: list[str] = []  # the printed commands
 
     def __str__(self) -> str:
         return f"seed {self.seed}, {self.happen.__name__}, {self.cure}"
@@ -65,12 +70,15 @@ class Trial:
         chance = Random(self.seed)
         self.workload = workload = Workload(self.cluster.kubectl, self.seed)
         owners = ["ConfigMap/settings", "Deployment/web"]
-        if self.happen is not accidents.deleted_definition:
+        if self.happen not in (accidents.deleted_definition, accidents.deleted_operator):
             owners.append("Widget/widget-0")
         workload.install(chance, 15 if self.happen is accidents.bad_rollout else chance.randint(1, 3), owners)
+        if self.add_to_workload:
+            self.add_to_workload(workload)
+            workload.settle("at the start")
         self.backed_up = workload.read()
         self.backup = self.cluster.top / f"{workload.namespace}.db"
-        assert self._dqshell("backup", "k8s", str(self.backup)) == 0, "no backup"
+        assert self._dqshell("-s", self.cluster.address, "backup", "k8s", str(self.backup)) == 0, "no backup"
         self.output = ""
         self.happen(self.cluster, workload, chance)
 
@@ -86,32 +94,74 @@ class Trial:
 
     def _dqshell(self, *words: str) -> int:
         self.cluster.catch_up()
-        done = dqshell("-s", self.cluster.address, *words)
+        done = dqshell(*words)
         self.output += done.stdout + done.stderr
         return done.code
 
     def _mend(self) -> None:
         workload = self.workload
         cure = self.cure.format(backup=self.backup, namespace=workload.namespace, definition=workload.definition)
-        code = self._dqshell("kube", *cure.split(), "--yes")
-        self.cluster.node.slow_to_end.discard(workload.namespace)
-        if code == 1 and re.search(f"{workload.namespace}/tool .*run this again", self.output):
-            # A kubelet that has begun to end a pod does not turn back, and no controller makes this one anew.
-            workload("wait", "--for=delete", "pod/tool")
-            code = self._dqshell("kube", *cure.split(), "--yes")
-        self._follow(r"kubectl (delete pod .*)")
-        wait_until_none(lambda: self._problems(workload.read()), f"after exit code {code}")
-        assert code == 0, f"exit code {code}, although all is well"
+        for line in cure.split("; "):
+            if line == "health":
+                assert self._dqshell("-s", self.cluster.address, "health", "k8s") == 6, "health is green"
+            elif line == "top":
+                assert self._dqshell("-s", self.cluster.address, "kube", "top") == 0, "top has failed"
+            else:
+                self._write("-s", self.cluster.address, "kube", *line.split())
+            while waiting := [command for command in self._printed() if command not in self.typed]:
+                self._type(waiting[0])
+        wait_until_none(lambda: self._problems(workload.read()), "after the commands")
 
-        self._follow(r"again later, run:\s+kubectl (patch .*)")
+        # The commands for volumes are meant for later, too.
+        for command in [command for command in self.typed if command.startswith("kubectl patch")]:
+            self._type(command)
         time.sleep(_AFTERMATH)
         now = workload.read()
         problems = [*self._problems(now), *self._wrong_policies(now), *self._needless_work(now)]
         assert not problems, f"in the end: {'; '.join(problems)}"
 
-    def _follow(self, advice: str) -> None:
-        for command in dict.fromkeys(re.findall(advice, self.output)):
-            self.cluster.kubectl(*shlex.split(command))
+    def _write(self, *words: str) -> None:
+        workload = self.workload
+        code = self._dqshell(*words, "--yes")
+        self.cluster.node.slow_to_end.discard(workload.namespace)
+        if code == 1 and re.search(f"{workload.namespace}/tool .*run this again", self.output):
+            # A kubelet that has begun to end a pod does not turn back, and no controller makes this one anew.
+            workload("wait", "--for=delete", "pod/tool")
+            code = self._dqshell(*words, "--yes")
+        assert code == 0, f"exit code {code}"
+
+    def _printed(self) -> list[str]:
+        """The commands in the output, apart from those that would mend the accident of another trial."""
+        commands = _COMMAND.findall(self.output)
+        return [command for command in commands if set(re.findall(r"run-\d+", command)) <= {self.workload.namespace}]
+
+    def _type(self, command: str) -> None:
+        self.typed.append(command)
+        self.output += f"$ {command}\n"
+        program, *words = shlex.split(command)
+        if program == "dqshell":
+            self._write(*words)
+        elif words[0] == "patch":
+            unused = self._unused_volumes().intersection(words)
+            self.files = [file for file in self.files if file.parent.name not in unused]
+            done = self.cluster.kubectl.run(*words)
+            # The test in a patch may fail, and its volume may be erased already. `_wrong_policies` judges the effect.
+            assert done.returncode == 0 or re.search("request is invalid|NotFound", done.stderr), done.stderr
+        else:
+            self.cluster.kubectl(*words)
+
+    def _unused_volumes(self) -> set[str]:
+        """Name the only volumes that a command may erase: no claim or pod has them, and neither has the backup."""
+        now = self.workload.read()
+        uids = {one["metadata"]["uid"] for one in now.values()}
+        old_pods = [pod for pod in of_kind(self.before, "Pod").values() if pod["metadata"]["uid"] in uids]
+        mounted = {claim for pod in old_pods for claim in claims_of(pod)}
+        unused = set()
+        for name, volume in of_kind(now, "PersistentVolume").items():
+            claim = volume["spec"]["claimRef"]
+            if name not in self.backed_up and claim["uid"] not in uids and claim["name"] not in mounted:
+                unused.add(volume["metadata"]["name"])
+        return unused
 
     def _concerns(self, namespace: str) -> bool:
         """Other trials may run beside this one, unless it restores the whole cluster."""
@@ -136,11 +186,17 @@ class Trial:
         return [*sorted(problems), *unsettled(now, self.without_data)]
 
     def _wrong_policies(self, now: Objects) -> Iterator[str]:
-        """After the printed commands, a volume in use has a policy that somebody has chosen for it."""
+        """After the printed commands, a volume in use has a policy that somebody has chosen, or was warned of."""
+        warned = "".join(re.findall("Retain remains .*would erase", self.output))
         for name, volume in of_kind(now, "PersistentVolume").items():
             chosen = {objects[name]["spec"][_POLICY] for objects in (self.backed_up, self.before) if name in objects}
             is_in_use = volume["status"]["phase"] == "Bound" and Path(volume["spec"]["hostPath"]["path"]).exists()
-            if is_in_use and chosen and volume["spec"][_POLICY] not in chosen:
+            if (
+                is_in_use
+                and chosen
+                and volume["spec"][_POLICY] not in chosen
+                and volume["metadata"]["name"] not in warned
+            ):
                 yield f"{name} is left with the policy {volume['spec'][_POLICY]}"
 
     def _needless_work(self, now: Objects) -> Iterator[str]:
@@ -150,9 +206,11 @@ class Trial:
                 continue
             if pod["status"].get("phase") == "Running" and not self._had_to_end(pod):
                 yield f"the running pod {pod['metadata']['namespace']}/{pod['metadata']['name']} was ended"
-        for name, pod in of_kind(now, "Pod").items():
-            if owner_of(pod) == "Job/migrate" and name not in self.backed_up:
-                yield "the finished Job ran again"
+        started = {owner_of(pod) for name, pod in of_kind(now, "Pod").items() if name not in self.backed_up}
+        if "Job/migrate" in started:
+            yield "the finished Job ran again"
+        if ("Job/invoices" in started) != ("will run again" in self.output):
+            yield "the plan was wrong about whether a Job runs again"
 
     def _had_to_end(self, pod: Objects) -> bool:
         if self.happen is accidents.claim_made_anew and "data-db-0" in claims_of(pod):
@@ -172,14 +230,16 @@ def run_trials(cluster: Kubernetes, seeds: Sequence[int]) -> Iterator[tuple[Tria
             yield trial, trial.run()
 
 
-def main(runs: int, first: int = 0) -> int:
+def main(runs: int, first: int = 0, step: int = 1) -> int:
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
-    seeds = range(first, first + runs)
+    seeds = range(first, first + runs * step, step)
     faults = 0
-    for begin in range(0, runs, len(ACCIDENTS)):
+    for begin in range(0, runs, _AT_ONCE):
         with running_kubernetes(launcher) as cluster:
-            for trial, fault in run_trials(cluster, seeds[begin : begin + len(ACCIDENTS)]):
-                print(f"FAULT: {fault}" if fault else f"ok: {trial}", flush=True)
+            for trial, fault in run_trials(cluster, seeds[begin : begin + _AT_ONCE]):
+                print(
+                    f"FAULT: {fault}" if fault else f"ok: {trial}, {len(set(trial.typed))} commands typed", flush=True
+                )
                 faults += bool(fault)
     print(f"{faults} of {runs} runs had a fault")
     return 1 if faults else 0

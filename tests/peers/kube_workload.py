@@ -96,11 +96,14 @@ class Workload:
             manifest(f"{self.group}/v1/Widget", f"widget-{number}", spec={"size": number}) for number in range(3)
         ]
         self.create(*widgets, claim("files"), *self._programs(chance, workers))
-        owner = self.read()[chance.choice(cache_owners)]
+        self.create_owned(chance.choice(cache_owners), claim("cache"))
+        self.settle("at the start")
+
+    def create_owned(self, owner_name: str, *objects: Any) -> None:
+        owner = self.read()[owner_name]
         reference = {field: owner[field] for field in ("apiVersion", "kind")}
         reference |= {field: owner["metadata"][field] for field in ("name", "uid")}
-        self.create(claim("cache") | {"metadata": {"name": "cache", "ownerReferences": [reference]}})
-        self.settle("at the start")
+        self.create(*(one | {"metadata": one["metadata"] | {"ownerReferences": [reference]}} for one in objects))
 
     def _definition(self) -> Any:
         schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
@@ -176,7 +179,7 @@ def unsettled(objects: Objects, without_data: set[str]) -> Iterator[str]:
         if len(pods) != len(images) or images != [image_of(one["spec"]["template"])] * one["spec"]["replicas"]:
             yield f"{name} has the pods {[(image_of(pod), pod['status'].get('phase')) for pod in pods]}"
     for name, one in of_kind(objects, "Job").items():
-        if "completionTime" not in one["status"]:
+        if "completionTime" not in one["status"] and image_of(one["spec"]["template"]) == GOOD_IMAGE:
             yield f"{name} is not complete"
     slices = of_kind(objects, "EndpointSlice").values()
     served = {endpoint["targetRef"]["uid"] for one in slices for endpoint in one["endpoints"] or []}
