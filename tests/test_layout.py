@@ -36,7 +36,8 @@ MAY_IMPORT = {
         *("copies", "datadir", "cluster", "products", "driver", "config", "system"),
     },
     "monitoring": {
-        *("kube", "past", "output", "render", "sandbox", "datadir", "cluster", "products", "driver", "config", "system")
+        *("kube", "past", "output", "render", "sandbox", "copies", "datadir", "cluster", "products", "driver"),
+        *("config", "system"),
     },
     "kube": {"past", "render", "copies", "datadir", "cluster", "products", "driver", "system"},
     "files": {"sql", "output", "render", "copies", "cluster", "driver", "config", "system"},

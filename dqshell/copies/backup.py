@@ -33,6 +33,7 @@ from ..system.interrupts import look
 from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
+from .companions import logs_of, manifest_of
 from .dump import CopyOptions, fetch, no_database
 
 if TYPE_CHECKING:
@@ -56,6 +57,18 @@ class Manifest:
     size: int  # in bytes
     sha256: str  # in hex
     dqshell: str  # the version of dqshell
+
+
+@contextmanager
+def new_backup(path: str) -> Iterator[tuple[AtomicFile, AtomicFile]]:
+    """The files for a backup and for its manifest. Raises Refused if a file is in the way, and Error."""
+    with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
+        if logs := logs_of(path):
+            raise Refused(
+                f"{logs[0]} exists, and SQLite would apply it to the backup",
+                advice="Choose another name for the backup, or remove that file.",
+            )
+        yield main, manifest_file
 
 
 def publish(
@@ -121,15 +134,9 @@ def back_up(
     At the end, both files exist, or neither; but see `check_copy`. `leader_of`: see `dump`.
     Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
     """
-    for log in (path + "-wal", path + "-journal"):
-        if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
-            raise Refused(
-                f"{log} exists, and SQLite would apply it to the backup",
-                advice="Choose another name for the backup, or remove that file.",
-            )
     _log.debug("backing up %s from %s (%s)", database, connection.address, role)
     begun = time()
-    with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
+    with new_backup(path) as (main, manifest_file):
         # SQLite finds a WAL by this name.
         wal_path = main.partial + "-wal"
         try:
@@ -228,7 +235,7 @@ def extract(
 
     _log.debug("backing up %s from a data directory", database)
     begun = time()
-    with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
+    with new_backup(path) as (main, manifest_file):
         pages = _Extraction(database, main.file)
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):
@@ -254,7 +261,7 @@ def extract(
 
 def read_manifest(path: str) -> Manifest:
     """Read the manifest of the backup at `path`. Raises Error."""
-    name = path + ".json"
+    name = manifest_of(path)
     try:
         with explained("read", name):
             return Manifest(**json.loads(small_files.read(name)))
@@ -280,12 +287,16 @@ def verify(path: str, progress: ReportProgress, notice: Notice = str) -> Manifes
         problem = f"sha256 {digest}"
         if size != manifest.size:
             problem = f"{size} bytes, {manifest.size} when it was made"
-        forget = shell_command("rm", "--", f"{path}.json")
+        forget = shell_command("rm", "--", manifest_of(path))
         raise Error(
             f"{path} is not the original backup: {problem}",
             advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, remove "
             f"its manifest, and restore it again:\n{forget}",
         )
+    for log in logs_of(path):
+        if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):
+            advice = "Move that file away to get the backup as it was made."
+            raise Error(f"{path} is not the original backup: SQLite would apply {log} to it", advice=advice)
     verdict = check_file(path, progress)
     verdict.refuse_damage(path)
     for line in verdict.notices(path):

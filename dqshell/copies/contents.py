@@ -103,12 +103,11 @@ class Contents:
                     cases.append(f"WHEN {text_literal(text)} THEN {meaning}")
         return f"CASE {column} {' '.join(cases)} ELSE {column} END" if cases else ""
 
-    def insert(self, table: str, columns: Sequence[str], encoding: str) -> tuple[str, str]:
-        """The SQL before and after the `rows` of a table, for a database with this encoding."""
-        # A new virtual table puts some rows into its shadow tables. They stay until the file's rows replace them,
-        # because without them it could not be dropped after a restore that has stopped.
+    def insert(self, table: str, columns: Sequence[str], encoding: str, prefix: str) -> tuple[str, str]:
+        """The SQL before and after the `rows` of a table, in a database with this encoding and `prefix` of names."""
+        # A new virtual table puts some rows into its shadow tables, which the file's rows replace.
         verb = "REPLACE" if table in self._shadows else "INSERT"
-        into = f"{verb} INTO {quoted(table)}({','.join(columns)})"
+        into = f"{verb} INTO {quoted(prefix + table)}({','.join(columns)})"
         packed = self._packed(table, columns, encoding)
         if not packed:
             return f"{into} VALUES", ""

@@ -1,4 +1,4 @@
-"""Copy the rows of a file into the tables of a database, and count how many of them are applied."""
+"""Copy the rows of a file into the tables of a database."""
 
 from __future__ import annotations
 
@@ -8,9 +8,7 @@ from itertools import islice
 from time import monotonic
 
 from ..driver.bulk.batch import MAX_PARAMS, Row
-from ..driver.bulk.insert import Bulk
-from ..errors import Error, Outcome
-from ..sqltext.quoting import quoted
+from ..driver.bulk.insert import ROWS, Bulk
 from ..sqltext.statement import Statement
 from .contents import Contents
 from .restoring_session import RestoringSession
@@ -22,42 +20,38 @@ _PROGRESS_INTERVAL = 0.1  # seconds between two progress messages
 class Filling:
     """Copies tables: in the open transaction, or else in batches. `encoding` is that of the database.
 
-    It counts rows: those that were `read` from the file, and of batches, those that are `applied` or `doubtful`.
+    It counts the rows that were `read` from the file.
     """
 
     def __init__(self, session: RestoringSession, contents: Contents, encoding: str, total: int) -> None:
-        self.read = self.applied = self.doubtful = 0
+        self.read = 0
         self.total = total
         self._session = session
         self._contents = contents
         self._encoding = encoding
         self._reported_at = 0.0
 
-    def copy(self, table: str, columns: Sequence[str]) -> None:
-        """Add the rows of a table. Raises Error."""
-        around = self._contents.insert(table, columns, self._encoding)
+    def copy(self, table: str, columns: Sequence[str], prefix: str = "", batch_rows: int = ROWS) -> None:
+        """Add the rows of a table, whose name has this `prefix` in the database. Raises Error."""
+        around = self._contents.insert(table, columns, self._encoding, prefix)
         rows = self._rows(table, columns)
         if len(columns) > MAX_PARAMS:
             self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), rows)
             return
-        bulk = Bulk(self._session, quoted(table), columns=columns, around=around, careless=True)  # type: ignore[arg-type]
-        try:
-            for row in rows:
-                bulk.add(row)
-            bulk.flush()
-        finally:
-            self.applied += bulk.applied
-            self.doubtful = bulk.doubtful
+        bulk = Bulk(self._session, columns=columns, around=around, rows=batch_rows, careless=True)  # type: ignore[arg-type]
+        for row in rows:
+            bulk.add(row)
+        bulk.flush()
 
     def replace(self, table: str, columns: Sequence[str]) -> None:
         """Replace the content of one of SQLite's own tables. Raises Error."""
-        # These rows are not part of the total, so they must not show in the counts.
-        before = self.read, self.applied, self.doubtful
+        # These rows are not part of the total, so they must not show in the count.
+        before = self.read
         try:
             self._session.run(f"DELETE FROM {table}")
             self.copy(table, columns)
         finally:
-            self.read, self.applied, self.doubtful = before
+            self.read = before
 
     def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
         """Insert rows that have too many values for Bulk. A session gets any number of them to any server."""
@@ -69,14 +63,8 @@ class Filling:
         while batch := list(islice(rows, _WIDE_ROWS)):
             if self._session.transaction.in_progress:
                 send(batch)
-                continue
-            try:
+            else:
                 self._session.commit(partial(send, batch), again=True)
-            except Error as error:
-                if error.outcome is not Outcome.NOT_APPLIED:
-                    self.doubtful = len(batch)
-                raise
-            self.applied += len(batch)
 
     def _rows(self, table: str, columns: Sequence[str]) -> Iterator[Row]:
         for rows in self._contents.rows(table, columns, self._encoding):

@@ -5,10 +5,9 @@ Only the schema is read, because every value can be restored (see contents.py).
 
 from __future__ import annotations
 
-import os
 import sqlite3
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from typing import NamedTuple
 
 from ..datadir.page_file import open_database
@@ -16,9 +15,8 @@ from ..datadir.unknown_schema import THIS_SQLITE
 from ..errors import Error, Refused
 from ..sqltext.schema import SchemaReader
 from ..system.shell_command import shell_command
-
-UNFINISHED = "dqshell_restore_unfinished"
-"""The table that a database has until a restore in batches is complete."""
+from .companions import reading_options
+from .unfinished import is_incomplete
 
 _MOST_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
 
@@ -32,34 +30,51 @@ class Obstacle(NamedTuple):
     error: type[Error] = Error
 
 
-def check_restorable(path: str) -> None:
-    """Raise Error if no server can get this file from this machine."""
+ONLY_A_PART = Obstacle(
+    "it holds only part of an earlier restore, which was unfinished when this copy was made",
+    "Use the file of that restore, or an older backup.",
+    error=Refused,
+)
+
+
+def check_restorable(path: str, name: str = "") -> None:
+    """Raise Error if no server can get this file from this machine. `name`: what to call it, if not by its path."""
     obstacle = find_obstacle(path)
     if obstacle is not None and obstacle.is_certain:
         advice = f"Nothing was restored. {obstacle.advice}"
-        raise obstacle.error(f"{path} cannot be restored: {obstacle.reason}", advice=advice)
+        raise obstacle.error(f"{name or path} cannot be restored: {obstacle.reason}", advice=advice)
 
 
 def find_obstacle(path: str) -> Obstacle | None:
     """The worst obstacle in a file. None if there is none, or if SQLite cannot read the file at all."""
-    has_log = any(os.path.lexists(path + end) for end in ("-wal", "-journal"))  # if not, none must be created
     try:
-        with closing(open_database(path, "mode=ro" if has_log else "mode=ro&immutable=1")) as connection:
-            connection.execute("PRAGMA writable_schema=ON")  # SQLite then skips the definitions that it cannot read
-            return next(_obstacles(SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())), None)
+        with _schema_of(path) as schema:
+            return next(_obstacles(schema), None)
     except (sqlite3.Error, UnicodeError):
         return None
+
+
+def tables_in(path: str) -> list[str]:
+    """The names of the tables in a file; none if SQLite cannot read it."""
+    try:
+        with _schema_of(path) as schema:
+            return [table.name for table in schema.objects("table")]
+    except (sqlite3.Error, UnicodeError):
+        return []
+
+
+@contextmanager
+def _schema_of(path: str) -> Iterator[SchemaReader]:
+    with closing(open_database(path, reading_options(path))) as connection:
+        connection.execute("PRAGMA writable_schema=ON")  # SQLite then skips the definitions that it cannot read
+        yield SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())
 
 
 def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
     definitions = schema.objects("table")
     readable = {table.name: table for table in schema.stored_tables()}
-    if UNFINISHED in readable:
-        yield Obstacle(
-            f"it holds only part of an earlier restore: it has a table {UNFINISHED}",
-            "Restore the file that this table names.",
-            error=Refused,
-        )
+    if is_incomplete([definition.name for definition in definitions]):
+        yield ONLY_A_PART
     for name in (definition.name for definition in definitions if definition.is_stored_table):
         table = readable.get(name)
         if table is None:

@@ -8,14 +8,21 @@ from typing import Any
 
 from ..driver import Result, Session, Value
 from ..driver.sessions.atomic import Atomic
+from ..driver.sessions.exactly_once.token import TABLE
 from ..driver.sessions.schema_changes import keeping_copies_safe
 from ..driver.sessions.transaction import Transaction
 from ..errors import ReadCutOff, TransactionLost
+from ..sqltext.quoting import quoted
+from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.statement import Statement
 from ..system.log import Logger
 from ..system.progress import ReportProgress
+from .unfinished import staged_among
 
 _log = Logger(__name__)
+
+# Foreign keys come first: if they are still off after BEGIN, the connection has both settings.
+_SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
 
 
 class RestoringSession:
@@ -26,12 +33,10 @@ class RestoringSession:
 
     def __init__(self, session: Session) -> None:
         self.progress: ReportProgress = str
+        self.database = session.database
+        self.schema = SchemaReader(lambda sql, params: session.run(sql, params).fetchall())
         self._session = session
         session.declared.unguarded = True
-        # Foreign keys come first: if they are still off after BEGIN, the connection has both settings.
-        self._settings = [Statement("PRAGMA foreign_keys=OFF"), Statement("PRAGMA ignore_check_constraints=ON")]
-        for setting in self._settings:
-            setting.is_local = False  # we set it for every transaction, so it is not lost with the connection
 
     @property
     def exactly_once(self) -> bool:
@@ -44,15 +49,26 @@ class RestoringSession:
     def run(self, sql: str | Statement, params: Sequence[Value] = (), **options: Any) -> Result:
         return self._session.run(sql, params, **options)
 
+    def set(self, pragma: str) -> None:
+        """Change a setting of the connection for one transaction, so that nobody is told of its loss later."""
+        setting = Statement(pragma)
+        setting.is_local = False
+        self._session.run(setting)
+
+    def hurry(self, seconds: float) -> None:
+        """From now on, wait no longer than this for a leader, a lock or an answer."""
+        limits = self._session.limits
+        limits.wait = limits.busy = limits.statement = seconds
+
     @contextmanager
     def atomic(self, **options: Any) -> Iterator[Atomic]:
         """As Session.atomic, on a connection that has the settings."""
         while True:
-            for setting in self._settings:
+            for setting in _SETTINGS:
                 try:
-                    self._session.run(setting)
+                    self.set(setting)
                 except ReadCutOff:
-                    self._session.run(setting)  # for the next leader
+                    self.set(setting)  # for the next leader
             with self._session.atomic(**options) as block:
                 if not self.value("PRAGMA foreign_keys"):
                     yield block
@@ -80,3 +96,21 @@ class RestoringSession:
         """The first value in the first row."""
         rows = self._session.run(sql).fetchall()
         return rows[0][0] if rows else None
+
+    def objects(self) -> list[SchemaObject]:
+        """The tables and views of the database, except SQLite's own and that of the commit tokens."""
+        return [item for item in self.schema.objects("table", "view") if not item.is_internal and item.name != TABLE]
+
+    def content(self) -> list[str]:
+        """The names of those that no restore has staged."""
+        names = [item.name for item in self.objects()]
+        staged = staged_among(names)
+        return [name for name in names if name not in staged]
+
+    def drop(self, objects: Sequence[SchemaObject]) -> None:
+        _log.info("dropping %d tables and views", len(objects))
+        # Some builds of SQLite overwrite each freed page, which would make the commit as large as the old data.
+        self.value("PRAGMA secure_delete=FAST")
+        # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
+        for item in sorted(objects, key=lambda item: not item.is_virtual):
+            self.run(f"DROP {item.kind} IF EXISTS {quoted(item.name)}")

@@ -14,14 +14,17 @@ from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import Error
 from ..sqltext.quoting import fold, quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
-from ..storage.header import JOURNAL_MODE, MAGIC
+from ..storage.header import HEADER_SIZE, JOURNAL_MODE, MAGIC, page_count, page_size
 from ..system.atomic_file import explained
 from ..system.progress import ReportProgress
+from .companions import beside, check_logs_are_found, logs_of, reading_options
+from .unfinished import staged_among
 
 Result = TypeVar("Result")
 
 _SIZE = ("page_count", "freelist_count", "page_size")
 _SETTINGS = ("user_version", "application_id")
+_INDEX_ENTRY = 27  # bytes; a guess, for an SQLite that cannot measure an index
 _OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
@@ -29,6 +32,7 @@ class StoredTable:
     """A table of the file, with what is needed to restore it."""
 
     def __init__(self, definition: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
+        self.definition = definition
         self.name = definition.name
         self.sql = definition.sql  # the statement that creates it
         self.is_shadow = is_shadow  # it belongs to a virtual table, which creates it
@@ -40,31 +44,42 @@ class StoredTable:
 class SqliteFile:
     """An open file.
 
+        name       what messages call it
+        origin     the argument with which `restore` reads it again, from any directory
         size       bytes of the pages in use
-        tables     all except SQLite's own and that of the commit tokens, virtual ones first
-        indexes    the SQL of each, in the order of creation, after the number of rows in its table
+        tables     all except SQLite's own, that of the commit tokens, and the `staged` ones of an unfinished restore
+        content    the names of those, and of the views
+        indexes    those that a statement has created, in that order
         views      the SQL of each, in the order of creation
         triggers   the same
         schema     answers other questions about it
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
+    `piped_from`: the name of the pipe, if `path` is only a copy of what came through it.
+
     It is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """
 
-    def __init__(self, path: str, progress: ReportProgress) -> None:
+    def __init__(self, path: str, progress: ReportProgress, piped_from: str = "") -> None:
         self.path = path
-        self._connection = _open(path)
+        self.name = name = piped_from or path
+        self.is_piped = bool(piped_from)
+        self.origin = "-" if piped_from else os.path.realpath(path)
+        self._connection = _open(path, name)
         self.size = 0
+        # Its WAL may lie where we cannot look: before the pipe, or beside another hard link.
+        self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
         try:
             self._read("BEGIN")
-            verdict = check(self._connection, path, progress)
-            verdict.refuse_damage(path)
-            self.unchecked = verdict.notices(path)
+            verdict = check(self._connection, name, progress)
+            verdict.refuse_damage(name)
+            self.unchecked = verdict.notices(name)
             self._read_schema()
             if not self.tables and _lacks_wal(path):
+                wal = "a WAL" if piped_from else beside(path, "-wal")
                 raise Error(
-                    f"{path} is empty; its data may be in {path}-wal, which is missing",
+                    f"{name} is empty; its data may be in {wal}, which is missing",
                     advice="Copy both files, or close the program that has it open, and copy it again.",
                 )
         except BaseException:
@@ -77,10 +92,32 @@ class SqliteFile:
     def __exit__(self, *_: object) -> None:
         self._connection.close()
 
+    @property
+    def stored_tables(self) -> list[StoredTable]:
+        return [table for table in self.tables if not table.is_virtual]
+
+    @property
+    def definitions(self) -> list[str]:
+        """The SQL of the tables and views. Virtual tables come last, because they may look at the others."""
+        stored = [table.sql for table in self.stored_tables if not table.is_shadow]
+        return stored + self.views + [table.sql for table in self.tables if table.is_virtual]
+
+    def index_sizes(self) -> dict[str, int]:
+        """About how many bytes each index has, including those behind constraints."""
+        counts = {fold(table.name): table.count for table in self.tables}
+        measure = "SELECT total(pgsize - unused) FROM dbstat WHERE name = ?"
+        sizes = {}
+        for index in self.schema.objects("index"):
+            try:
+                sizes[index.name] = int(self._connection.execute(measure, [index.name]).fetchone()[0])
+            except (sqlite3.Error, UnicodeError):
+                sizes[index.name] = counts.get(fold(index.table), 0) * _INDEX_ENTRY
+        return sizes
+
     def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:
         """Yield all rows of a table `most` at a time. The `columns` are SQL."""
         cursor = self._read(f"SELECT {', '.join(columns)} FROM {quoted(table)}")
-        while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.path):
+        while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.name):
             yield rows
 
     def _read_schema(self) -> None:
@@ -89,15 +126,17 @@ class SqliteFile:
         self.size = int(pages - free) * int(length)
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
         self.schema = schema = SchemaReader(
-            lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.path)
+            lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.name)
         )
         everything = schema.objects()
-        # SQLite makes its own objects again. The table of commit tokens is ours, and no part of the user's data.
-        objects = [item for item in everything if item.sql and not item.is_internal and item.table != TABLE]
+        self.staged = staged_among([item.name for item in everything if item.kind == "table"])
+        ours = {TABLE, *self.staged}
+        # SQLite makes its own objects again.
+        objects = [item for item in everything if item.sql and not item.is_internal and item.table not in ours]
         tables = self._read_tables([item for item in objects if item.kind == "table"], schema)
         self.tables = sorted(tables, key=lambda table: (table.is_shadow, table.is_virtual))
-        counts = {fold(table.name): table.count for table in tables}
-        self.indexes = [(counts[fold(item.table)], item.sql) for item in objects if item.kind == "index"]
+        self.indexes = [item for item in objects if item.kind == "index"]
+        self.content = [item.name for item in objects if item.kind in ("table", "view")]
         self.views = [item.sql for item in objects if item.kind == "view"]
         self.triggers = [item.sql for item in objects if item.kind == "trigger"]
         names = {item.name for item in everything}
@@ -118,7 +157,7 @@ class SqliteFile:
         return tables
 
     def _read(self, sql: str, params: Sequence[str] = ()) -> sqlite3.Cursor:
-        return _ask_sqlite(lambda: self._connection.execute(sql, params), self.path)
+        return _ask_sqlite(lambda: self._connection.execute(sql, params), self.name)
 
 
 def _restored_columns(table: Table) -> list[str]:
@@ -133,20 +172,24 @@ def _restored_columns(table: Table) -> list[str]:
 def _lacks_wal(path: str) -> bool:
     """Whether the file needs a WAL beside it while it is open, and has none."""
     with open(path, "rb") as file:
-        return os.pread(file.fileno(), 2, JOURNAL_MODE) == b"\2\2" and not os.path.lexists(path + "-wal")
+        return os.pread(file.fileno(), 2, JOURNAL_MODE) == b"\2\2" and not os.path.lexists(beside(path, "-wal"))
 
 
-def _open(path: str) -> sqlite3.Connection:
+def _open(path: str, name: str) -> sqlite3.Connection:
     """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
     if sqlite3.sqlite_version_info < _OLDEST:
         raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this needs 3.37 or newer")
     with explained("read", path), open(path, "rb") as file:
-        if file.read(len(MAGIC)) != MAGIC:
-            raise Error(f"{path} is not an SQLite database")
-    # An existing log belongs to the file. If there is none, none must be created.
-    alone = not any(os.path.lexists(path + end) for end in ("-wal", "-journal"))
-    options = "mode=ro&immutable=1" if alone else "mode=ro"
-    return _ask_sqlite(lambda: open_database(path, options), path)
+        header = file.read(HEADER_SIZE)
+        size = os.fstat(file.fileno()).st_size
+    if not header.startswith(MAGIC):
+        raise Error(f"{name} is not an SQLite database")
+    check_logs_are_found(path)
+    # SQLite fills the rest of a last page with zeros, and its check cannot tell those from a value.
+    expected = page_count(header) * page_size(header)
+    if size < expected and size % page_size(header) and not logs_of(path):
+        raise Error(f"{name} is damaged: it ends after {size} of {expected} bytes")
+    return _ask_sqlite(lambda: open_database(path, reading_options(path)), name)
 
 
 def _ask_sqlite(read: Callable[[], Result], path: str) -> Result:

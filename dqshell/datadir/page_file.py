@@ -93,7 +93,7 @@ def is_machine_failure(error: sqlite3.Error) -> bool:
 
 def open_database(path: str, options: str = "mode=ro", timeout: float = 5.0) -> sqlite3.Connection:
     """Open an SQLite file that exists. Texts that are not UTF-8 are kept. Raises sqlite3.Error."""
-    uri = f"file:{quote(os.path.abspath(path))}?{options}"
+    uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?{options}"
     connection = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None, check_same_thread=False)
     connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
     return connection

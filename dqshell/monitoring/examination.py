@@ -13,6 +13,7 @@ from ..cluster import product_members
 from ..cluster.node import View
 from ..cluster.product_health import ProductFindings, judge
 from ..cluster.product_members import Membership
+from ..copies import unfinished
 from ..driver import Connection, Network
 from ..driver.routing.databases import look_up
 from ..driver.transport import certificate
@@ -34,14 +35,14 @@ def examine(
     if database is None and context.database in products.DATABASES:
         database = context.database
     membership = Membership(product)
-    kubernetes = ProductFindings()
+    content = ProductFindings()
     if database is not None:
-        membership, kubernetes = _read_tables(context, view, network, database, timeout)
+        membership, content = _read_tables(context, view, network, database, timeout)
     product_members.add_states(view, membership.members)
     findings = judge(view, membership)
-    findings.problems += kubernetes.problems
-    findings.warnings += kubernetes.warnings
-    findings.unchecked += kubernetes.unchecked
+    findings.problems += content.problems
+    findings.warnings += content.warnings
+    findings.unchecked += content.unchecked
     findings.names = product_members.names_in(view, membership)
     findings.named += findings.names.values()
     view.names = lambda: findings.names  # otherwise, the view would ask the leader again
@@ -53,7 +54,7 @@ def examine(
 def _read_tables(
     context: Context, view: View, network: Network, database: str, timeout: float | None
 ) -> tuple[Membership, ProductFindings]:
-    """Read the product's list of members on the leader. Returns it, and what is wrong with Kubernetes."""
+    """Read the product's list of members on the leader. Returns it, and what is wrong with the content."""
     leader = view.leader
     if leader is None or not view.leader_is_confirmed:
         if network.product is not None and not network.product.member_tables:
@@ -68,13 +69,26 @@ def _read_tables(
         with network.connect(leader.address, timeout) as connection:
             try:
                 membership = product_members.read(connection, database, network.product)
-                return membership, _kubernetes_findings(connection, membership, network)
+                content = _kubernetes_findings(connection, membership, network)
+                _add_unfinished_restore(content, connection, membership, database)
+                return membership, content
             finally:
                 connection.close()  # it can open no other database
     except Interrupted:
         raise
     except DatabaseError as error:
         return Membership(network.product, unchecked=f"{database} cannot be read: {error.message}"), ProductFindings()
+
+
+def _add_unfinished_restore(
+    findings: ProductFindings, connection: Connection, membership: Membership, database: str
+) -> None:
+    tables = membership.tables
+    text = unfinished.describe(lambda sql, params: connection.query(sql, params).fetchall(), tables, database)
+    if unfinished.is_incomplete(tables):
+        findings.problems.append(text)
+    elif text:
+        findings.warnings.append(text)
 
 
 def _kubernetes_findings(connection: Connection, membership: Membership, network: Network) -> ProductFindings:

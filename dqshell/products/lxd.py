@@ -324,7 +324,7 @@ def _connect(path: str, mode: str) -> Iterator[sqlite3.Connection]:
     import sqlite3
 
     try:
-        uri = f"file:{quote(os.fsencode(os.path.abspath(path)))}?mode={mode}"
+        uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?mode={mode}"
         with closing(sqlite3.connect(uri, uri=True, timeout=1.0)) as local:
             yield local
     except sqlite3.Error as error:

@@ -46,6 +46,9 @@ class Statement:
     deletes_database  is PRAGMA delete_database, also after EXPLAIN
     """
 
+    is_checked_edit = False
+    """Set by a caller who edits sqlite_schema, and lets the server read the result before the COMMIT."""
+
     def __init__(self, sql: str) -> None:
         self.sql = sql = _only_statement(sql)
         self.control = self.savepoint = self.pragma_schema = ""

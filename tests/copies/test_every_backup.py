@@ -10,13 +10,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies import filling, restore
-from dqshell.copies.obstacles import UNFINISHED
+from dqshell.copies import restore
+from dqshell.copies.unfinished import UNFINISHED
 from dqshell.driver import Search
-from dqshell.errors import Cancelled, Error, ExitCode
 from tests.cli.program import within
 from tests.copies.awkward import everything_in
-from tests.copies.test_restore import fetch, make, many_rows, once, run, tables
+from tests.copies.test_restore import fetch, make, run, tables
 from tests.facts import Facts
 from tests.repl.terminal import ENTER, Terminal
 
@@ -166,39 +165,16 @@ def test_a_large_backup_goes_over_the_schema_that_a_program_has_just_made(node: 
     assert dqshell(node, "restore", "--force", "a.db", "library").code == 7
     assert fetch(node, "library", "SELECT n FROM version") == [(1,)]
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
-    assert (done.code, done.stderr) == (0, Facts("warning", "emptied first", "old content is gone")), done
+    assert (done.code, done.stderr) == (0, Facts("keeps its old content until the end")), done
     assert fetch(node, "library", "SELECT n, count(*), sum(length(a)) FROM version, t") == [(7, 20, 18_000_000)]
     assert tables(node, "library") == ["version", "t"]
 
 
-def test_batches_that_stop_say_what_is_gone_and_how_to_begin_again(
-    node: Sandbox, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("room", [restore.ROOM, 0])
+def test_batches_drop_nothing_if_a_trigger_is_rejected(
+    node: Sandbox, monkeypatch: pytest.MonkeyPatch, room: int
 ) -> None:
-    monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", -1)
-    virtual = "CREATE VIRTUAL TABLE f USING fts5 (a); CREATE VIRTUAL TABLE r USING rtree (id, low, high)"
-    path = make(many_rows(Path("many.db"), 500), virtual)  # these cannot be dropped while their shadow tables are empty
-    as_a_program(node, "CREATE TABLE old (a); INSERT INTO old VALUES (1)")
-
-    def interrupt() -> None:
-        raise Cancelled("interrupted")
-
-    with once("waiting for a majority", interrupt) as progress, pytest.raises(Cancelled):
-        run(node, path, "library", force=True, progress=progress)
-    assert fetch(node, "library", "SELECT a FROM old") == [(1,)]
-
-    with once("restoring t", interrupt) as progress, pytest.raises(Error) as caught:
-        run(node, path, "library", force=True, progress=progress)
-    assert caught.value.exit_code is ExitCode.INTERRUPTED
-    assert caught.value.message == Facts("its old content was dropped: old", UNFINISHED)
-    [again] = commands_in(caught.value.advice)
-    done = dqshell(node, "--yes", *again)
-    assert done.code == 0, done
-    assert fetch(node, "library", "SELECT count(*) FROM t") == [(500,)]
-    assert UNFINISHED not in tables(node, "library")
-
-
-def test_batches_drop_nothing_if_a_trigger_is_rejected(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(restore, "ROOM", room)
     monkeypatch.setattr(restore, "LARGEST", 0)
     make(
         Path("a.db"),

@@ -12,14 +12,13 @@ import pytest
 from dqshell.copies import filling, restore
 from dqshell.copies.backup import back_up
 from dqshell.copies.dump import dump
-from dqshell.copies.obstacles import UNFINISHED, check_restorable
+from dqshell.copies.obstacles import check_restorable
 from dqshell.copies.restore import plan
 from dqshell.copies.sqlite_file import SqliteFile
 from dqshell.driver import Limits, Search, Session
 from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import (
     Busy,
-    Cancelled,
     Error,
     ExitCode,
     LeadershipLost,
@@ -400,46 +399,6 @@ def test_batches_go_on_with_the_next_leader(
         assert run(cluster, path, database, progress=lambda text: (first(text), second(text))) == 50_003
     assert tables(cluster, database) == ["parents", "t"]
     assert fetch(cluster, database, "SELECT count(*), sum(n) FROM t") == [(50_000, 50_000 * 50_001 // 2)]
-
-
-def test_a_restore_that_stops_tells_how_many_rows_there_are(
-    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", 0.0)
-    path = many_rows(tmp_path / "many.db", 50_000)
-
-    def interrupt_halfway(text: str) -> None:
-        if text.startswith("restoring t: ") and int(text.split()[2]) > 25_000:
-            raise Cancelled("interrupted")
-
-    with pytest.raises(Error) as caught:
-        run(cluster, path, database, progress=interrupt_halfway)
-    [(there,)] = fetch(cluster, database, "SELECT (SELECT count(*) FROM t) + (SELECT count(*) FROM parents)")
-    assert there == 20_000 + 3
-    assert caught.value.message == Facts("the restore stopped: interrupted", f"done before: {there} of 50003 rows")
-    assert caught.value.stays
-
-
-def test_batches_that_stop_say_so_in_the_database(
-    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(restore, "LARGEST", 0)
-    path = many_rows(tmp_path / "many.db")
-
-    def interrupt() -> None:
-        raise Cancelled("interrupted")
-
-    with once("restoring t", interrupt) as progress, pytest.raises(Error) as caught:
-        run(cluster, path, database, progress=progress)
-    assert caught.value.message == Facts(database, "partly restored", f"table {UNFINISHED}")
-    assert UNFINISHED in tables(cluster, database)
-    with pytest.raises(Refused, match=UNFINISHED):
-        run(cluster, path, database)
-    with Search(cluster.addresses).run(10.0) as connection:
-        back_up(connection, database, str(tmp_path / "part.db"), role="leader", progress=silence)
-    with pytest.raises(Refused, match="holds only part"):
-        run(cluster, tmp_path / "part.db", f"{database}-again")
 
 
 def test_of_two_at_once_one_is_refused(cluster: Sandbox, database: str, tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ def dump_files(
     directory: str = "",
     replace: bool = False,
     unsafe: bool = False,
-) -> list[str]:
+) -> list[tuple[str, int]]:
     """Copy a database's main file and WAL from `node`, or else the leader, to a directory. Returns paths and sizes.
 
     `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
@@ -44,14 +44,12 @@ def dump_files(
         options=options,
     )
     if node is None:
-        files = from_leader(console, target, partial(copy, leader_of=target))
-    else:
-        address = node
-        if not is_node_address(node):
-            address = find_node(console, target, node, lenient=True).address
-        with target.network.connect(address) as connection:
-            files = copy(connection)
-    return [f"{path} {size}" for path, size in files]
+        return from_leader(console, target, partial(copy, leader_of=target))
+    address = node
+    if not is_node_address(node):
+        address = find_node(console, target, node, lenient=True).address
+    with target.network.connect(address) as connection:
+        return copy(connection)
 
 
 def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:

@@ -123,8 +123,8 @@ def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, repl
     options = CopyOptions(console, session.readonly, session.databases)
     files = dump_files(console, Target.of(session), database, address, options, replace=replace)
     if console.is_for_a_person:
-        for file in files:
-            console.line(file)
+        for path, size in files:
+            console.line(f"{path} {size}")
     else:
         console.line("OK")  # go-dqlite's shell answers so
 

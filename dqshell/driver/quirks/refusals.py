@@ -113,6 +113,8 @@ def _check_change(statement: Statement, kind: Releases) -> None:
             "write",
             "Run the statement without RETURNING, then SELECT the rows; or do both inside BEGIN IMMEDIATE and COMMIT.",
         )
+    if statement.is_checked_edit:
+        return
     # If such a change leaves SQL that SQLite cannot parse, every node crashes, and crashes again each time it starts
     # (dqlite src/fsm.c).
     if statement.mentions("sqlite_") and _changes_schema_table(statement) and not _restores_virtual_table(statement):

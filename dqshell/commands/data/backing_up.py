@@ -1,0 +1,171 @@
+"""Do the work of `backup`: copy from a node or a data directory, into a file or a pipe, or check a backup."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import asdict
+from functools import partial
+
+from ...cluster.lookup import find_node
+from ...copies.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
+from ...copies.dump import CopyOptions
+from ...copies.obstacles import ONLY_A_PART, find_obstacle, tables_in
+from ...copies.piping import scratch_path, send
+from ...copies.unfinished import is_incomplete, staged_among
+from ...datadir.soundness import check_file
+from ...errors import Error, ExitCode, InterfaceError
+from ...output.console import Console
+from ..framework.call import Call
+from ..framework.result import Result
+from .arguments import only_one
+from .fetching import from_leader
+
+
+def make(call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None) -> Result:
+    console = call.console
+
+    def copy_to(path: str) -> tuple[Manifest, ExitCode]:
+        if directory is None:
+            return from_cluster(call, database, path, node), ExitCode.OK
+        if at is None:
+            return _extract(console, directory, database, path)
+        return _extract_past(console, directory, database, path, at), ExitCode.OK
+
+    if path in ("-", "/dev/stdout"):
+        return Result.record().with_exit_code(_to_stdout(call, copy_to))
+    manifest, exit_code = copy_to(path)
+    _warn_unless_restorable(console, path, path)
+    return Result.record(f"{path}: {_describe(manifest)}", file=path, **asdict(manifest)).with_exit_code(exit_code)
+
+
+def _to_stdout(call: Call, copy_to: Callable[[str], tuple[Manifest, ExitCode]]) -> ExitCode:
+    """Nothing is written before the copy is whole and checked. So a slow reader costs the node nothing."""
+    console = call.console
+    if call.at_prompt or console.environment.stdout_is_terminal:
+        raise InterfaceError(
+            "- means standard output, and a backup is not written to a terminal or between other results",
+            advice="Name a file, or send the output of the command backup into a pipe. A file that is called - is ./-",
+        )
+    if call.has_format:
+        raise InterfaceError("-f cannot be used with -, because standard output has the backup itself")
+    with ExitStack() as files:
+        with scratch_path() as path:
+            try:
+                manifest, exit_code = copy_to(path)
+            except Error as error:
+                if not os.path.exists(path):
+                    raise
+                advice = "Nothing was written. To keep the damaged copy, name a file instead of -."
+                raise error.amended(advice=advice) from None
+            _warn_unless_restorable(console, path, "the backup")
+            file = files.enter_context(open(path, "rb"))
+        send(file, console.environment.stdout)
+    console.notice(f"wrote {_describe(manifest)}")
+    return exit_code
+
+
+def _warn_of_staged_tables(console: Console, path: str, name: str) -> None:
+    tables = tables_in(path)
+    if staged_among(tables) and not is_incomplete(tables):
+        console.warning(
+            f"{name} was made during an unfinished restore. It has the whole content from before that restore, and "
+            "only this would be restored"
+        )
+
+
+def _warn_unless_restorable(console: Console, path: str, name: str) -> None:
+    _warn_of_staged_tables(console, path, name)
+    obstacle = find_obstacle(path)
+    if obstacle is None:
+        return
+    if obstacle.is_certain:
+        console.warning(f"{name} was made, but cannot be restored: {obstacle.reason}")
+        console.tell("hint", obstacle.advice, shown=True)
+    else:
+        console.caveat(f"whether {name} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
+
+
+def verify_file(console: Console, path: str) -> Result:
+    if path == "-":
+        raise InterfaceError(
+            "--verify cannot read standard input, because it compares a backup with the manifest beside it",
+            advice="restore with --dry-run checks a backup that comes through a pipe.",
+        )
+    unchecked: list[str] = []
+    manifest = verify(path, console.progress, unchecked.append)
+    if is_incomplete(tables_in(path)):
+        raise Error(f"{path} is unchanged, but {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice)
+    _warn_of_staged_tables(console, path, path)
+    state = "unchanged, and undamaged as far as it was checked" if unchecked else "unchanged and undamaged"
+    for line in unchecked:
+        console.notice(line)
+    return Result.record(f"{path}: {state}: {_describe(manifest)}", file=path, **asdict(manifest))
+
+
+def from_cluster(call: Call, database: str, path: str, node: str | None) -> Manifest:
+    """Make a backup from a node of the running cluster; without `node`, from its leader."""
+    console, target = call.console, call.target
+    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=True))
+    copy = partial(
+        back_up, database=database, path=path, progress=console.progress, notice=console.notice, options=options
+    )
+    if node is not None:
+        member = find_node(console, target, node, lenient=True)
+        role = "leader" if member.is_leader else member.role_name
+        with target.network.connect(member.address) as connection:
+            return copy(connection, role=role or "unknown")
+    return from_leader(console, target, partial(copy, role="leader", leader_of=target))
+
+
+def _extract(console: Console, directory: str, database: str, path: str) -> tuple[Manifest, ExitCode]:
+    """Make a backup from a node's data directory. Returns FAILED if the directory has lost part of its log."""
+    from ...datadir.data_places import find_data
+    from ...datadir.inspect import has_several_voters
+    from ...datadir.losses import lacks_of_a_backup, unused_files
+
+    with find_data([directory]) as places:
+        place = only_one(places, directory)
+        manifest, inspection = extract(place, database, path, console.progress, console.notice)
+    if has_several_voters(inspection):
+        console.caveat(
+            f"the backup includes the log up to entry {inspection.last.index}; its last entries may not be committed"
+        )
+    for line in unused_files(inspection, database):
+        console.caveat(line)
+    lacks = lacks_of_a_backup(inspection, database)
+    for lack in lacks:
+        console.say(f"warning: lost because of damage: {lack}")
+    return manifest, ExitCode.FAILED if lacks else ExitCode.OK
+
+
+def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> Manifest:
+    """Make a backup of a database as it was at a moment: an entry, or a time."""
+    from ...datadir.data_places import find_data
+    from ...past.log import open_newest
+    from ...past.opened import write_moment
+    from ...past.selection import during, entry_of, estimate_notice
+
+    with (
+        find_data([directory]) as places,
+        open_newest(during(places, moment, moment)) as log,
+        new_backup(path) as (main, note),
+    ):
+        index = entry_of(log, moment)
+        console.progress(f"reading {directory}")
+        write_moment(log, database, index, main.file)
+        check = partial(check_file, main.partial, console.progress)
+        check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
+        written = log.bounds(index)[1]
+        manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
+    if not moment.isdecimal():
+        console.notice(estimate_notice())
+    return manifest
+
+
+def _describe(manifest: Manifest) -> str:
+    return (
+        f"{manifest.size} bytes of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}, "
+        f"sha256 {manifest.sha256}"
+    )

@@ -1,0 +1,183 @@
+"""Do the work of `restore`: open the file, show the plan, save the old content if necessary, and load."""
+
+from __future__ import annotations
+
+import os
+from contextlib import nullcontext
+from pathlib import Path
+from tempfile import mkdtemp
+from time import gmtime, strftime
+
+from ...copies import backup, piping, restore
+from ...copies.companions import manifest_of
+from ...copies.obstacles import check_restorable
+from ...copies.sqlite_file import SqliteFile
+from ...copies.unfinished import restore_command
+from ...driver import Session
+from ...driver.routing.member_releases import risk_of_another_database
+from ...errors import Error, ExitCode, InterfaceError, Interrupted
+from ...files.importing.tokens import Tokens
+from ...output.console import Console
+from ...system import directories
+from ...system.atomic_file import explained
+from ...wording import counted, listed, plural
+from ..framework.call import Call
+from ..framework.result import Result
+from ..sql.kubernetes import is_kubernetes
+from .backing_up import from_cluster
+
+
+def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool) -> Result:
+    console = call.console
+    with _open(call, file) as source, _session(call, database) as session:
+        # A pipe brings no manifest, and what `backup -` has written must come back as it was.
+        is_backup = source.is_piped or backup.has_manifest(file)
+        _warn_of_kubernetes(console, session)
+        plan = restore.plan(session, source, force, is_backup, console.progress)
+        for warning in plan.warnings():
+            console.warning(warning)
+        for notice in plan.notices():
+            console.caveat(notice)
+        if plan.in_batches and plan.replaces and not plan.no_swap:
+            console.notice(f"{database} keeps its old content until the end, and then loses all that programs wrote")
+        if dry_run:
+            _try_out(console, session, plan)
+            return _result(str(plan), plan, file, dry_run=True)
+        # The values in a backup were in a cluster before; those of another file may be a new danger.
+        if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
+            console.confirm(str(plan))
+        begun = console.clock()
+        plan.prepare()
+        saved = _save_old_content(call, database) if plan.must_save else ""
+        # Batches need commit tokens, so that each one is applied exactly once even if the leader changes.
+        with Tokens(session) if plan.in_batches else nullcontext():
+            rows = plan.carry_out(console.progress, saved)
+        count = f"{rows} {plural(rows, 'row')}"
+        text = f"{source.name} was restored into {database}: {count} in {console.clock() - begun:.1f} s"
+    result = _result(text, plan, file, dry_run=False, saved=saved)
+    if changed := plan.loading.changed:
+        console.warning(
+            f"not restored exactly: in {listed(changed)}, the server's SQLite has stored texts that are a number "
+            f"followed by a NUL as that number. {source.name} has the texts"
+        )
+        return result.with_exit_code(ExitCode.FAILED)
+    return result
+
+
+def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: str = "") -> Result:
+    return Result.change(
+        text,
+        steps=list(plan.steps()),
+        dry_run=dry_run,
+        before={"tables": plan.replaces, "unfinished": len(plan.unfinished)},
+        after={"tables": plan.source.content, "unfinished": 0},
+        database=plan.database,
+        file=file,
+        rows=plan.loading.filling.total,
+        saved=saved or None,
+    )
+
+
+def clean_up(call: Call, database: str, dry_run: bool) -> Result:
+    """Drop the tables of unfinished restores. None of them is the user's, so nobody is asked."""
+    with _session(call, database) as session:
+        markers, tables = restore.unfinished_restores(session), restore.content_of(session)
+        if markers and not dry_run:
+            restore.clean_up(session, markers)
+    text = f"{database} has no tables of an unfinished restore to drop"
+    if markers:
+        verb = "will be" if dry_run else "were"
+        text = f"the tables of {counted(len(markers), 'unfinished restore')} {verb} dropped from {database}"
+    return Result.change(
+        text,
+        steps=[restore.CLEANING_UP] if markers else [],
+        dry_run=dry_run,
+        before={"tables": tables, "unfinished": len(markers)},
+        after={"tables": tables, "unfinished": 0},
+        database=database,
+        file=None,
+        rows=None,
+        saved=None,
+    )
+
+
+def _session(call: Call, database: str) -> Session:
+    return call.target.session(
+        database,
+        call.console,
+        readonly=call.readonly,
+        exactly_once=call.exactly_once,
+        journal=call.journal,
+        consent=call.console.confirm if call.exactly_once else None,
+        databases=call.known_databases(),
+    )
+
+
+def _open(call: Call, file: str) -> SqliteFile:
+    """Open and check the file."""
+    console = call.console
+    if file == "-" or (os.path.exists(file) and Path(file).is_fifo()):
+        return _receive(call, file)
+    if backup.has_manifest(file):
+        backup.verify(file, console.progress)
+    elif os.path.lexists(manifest_of(file)):
+        console.caveat(f"{manifest_of(file)} is not the manifest of a backup, so {file} is not compared with it")
+    check_restorable(file)
+    return SqliteFile(file, console.progress)
+
+
+def _receive(call: Call, file: str) -> SqliteFile:
+    """Open what comes through a pipe. Once it is open, its copy has no name, so even kill -9 leaves nothing of it."""
+    console = call.console
+    if file == "-" and (call.at_prompt or console.environment.stdin_is_terminal):
+        raise InterfaceError(
+            "- means standard input, which is a terminal or has your statements",
+            advice="Name a file, or pipe the backup into the command restore. A file that is called - is ./-",
+        )
+    name = "standard input" if file == "-" else file
+    pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
+    with pipe as stream, piping.scratch_path() as path:
+        piping.receive(stream, name, path, console.progress)
+        check_restorable(path, name)
+        return SqliteFile(path, console.progress, piped_from=name)
+
+
+def _warn_of_kubernetes(console: Console, session: Session) -> None:
+    if is_kubernetes(session):
+        from ...kube.guards import RESTORES
+
+        console.tell("warning", RESTORES.what, shown=True)
+        console.tell("hint", RESTORES.advice, shown=True)
+
+
+def _try_out(console: Console, session: Session, plan: restore.Restore) -> None:
+    if unchecked := plan.try_out():
+        console.notice(f"did not check that the server accepts {unchecked}")
+    if session.is_missing() and (risk := risk_of_another_database(session.kind, session.members, session.network)):
+        console.caveat(risk)
+
+
+def _save_old_content(call: Call, database: str) -> str:
+    """Make a checked backup, and say how to bring it back, before anything can go wrong. Returns its path."""
+    state = directories.state()
+    try:
+        with explained("write", state):
+            os.makedirs(state, 0o700, exist_ok=True)
+            directory = mkdtemp(prefix=strftime("before-restore-%Y%m%dT%H%M%SZ-", gmtime()), dir=state)
+        path = os.path.join(directory, "old.db")
+        manifest = from_cluster(call, database, path, None)
+        backup.verify(path, call.console.progress)  # a backup is kept even if this machine could not check it
+        check_restorable(path)
+    except Interrupted:
+        raise
+    except Error as error:
+        advice = (
+            "Nothing was restored. XDG_STATE_HOME chooses another disk for the copy. If you do not need the old "
+            "content, drop its largest tables, and run the restore again."
+        )
+        raise error.amended(context=f"the old content of {database} could not be saved", advice=advice) from None
+    call.console.caveat(
+        f"the content that {database} had at {manifest.time} was saved in {path}, and stays there until you remove it. "
+        f"This brings it back:\n  {restore_command(path, database)}"
+    )
+    return path

@@ -1,0 +1,162 @@
+"""Restore a large file: load it in batches beside the old tables, and then swap both in one transaction.
+
+Until the swap, programs use the old content, and a restore that stops has changed nothing of it. If there is no room
+for both, the caller saves the old content, and the first transaction drops it. The rows are staged even then, so a
+program finds no table at all rather than a half-filled one.
+
+The session needs commit tokens. They settle a COMMIT without an answer, so each batch is applied exactly once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from ..driver.bulk.insert import ROWS
+from ..errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
+from ..system.log import Logger
+from .loading import Loading
+from .sqlite_file import StoredTable
+from .staging import Staging
+from .unfinished import UNFINISHED, how_to_clean_up, restore_command
+
+_log = Logger(__name__)
+
+# A commit of 33 MB can end a leader that has readers (DIES_OF_READERS), or cost an older one its leadership.
+_LARGEST_COMMIT = 26 << 20  # bytes
+_PAGE = 4096  # bytes
+_AFTER_INTERRUPT = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
+
+
+class Batches:
+    """One restore in batches.
+
+    replaces  the tables and views that the plan has found
+    force     whether to drop others, too, which programs create meanwhile
+    empties   whether to drop the old content first
+    saved     the path of a backup of it; or ""
+    """
+
+    def __init__(self, loading: Loading, replaces: Sequence[str], force: bool, empties: bool, saved: str) -> None:
+        self._loading = loading
+        self._session = loading.session
+        self._source = loading.source
+        self._staging = Staging(self._session)
+        self._replaces = replaces
+        self._force = force
+        self._empties = empties
+        self._saved = saved
+        # Creating an index is fastest after the rows. But a large one must grow with them, to keep each commit small.
+        self._sizes = self._source.index_sizes()
+        self._early = [index for index in self._source.indexes if self._sizes[index.name] > _LARGEST_COMMIT]
+        self._late = [index for index in self._source.indexes if index not in self._early]
+
+    def run(self, old_size: int, made_tokens: bool) -> None:
+        """For the arguments, see Staging.mark. Raises Error, whose outcome is that of the swap."""
+        try:
+            self._session.commit(partial(self._begin, old_size, made_tokens), again=True)
+        except (Error, Cancelled) as error:
+            if _outcome(error) is Outcome.NOT_APPLIED:
+                raise
+            raise self._stopped_by(error) from None
+        try:
+            self._load()
+        except (Error, Cancelled) as error:
+            raise self._stopped_by(error) from None
+        try:
+            self._session.commit(self._swap, again=True)
+        except (Error, Cancelled) as error:
+            if _outcome(error) is not Outcome.NOT_APPLIED:
+                raise
+            raise self._stopped_by(error) from None
+
+    def _begin(self, old_size: int, made_tokens: bool) -> None:
+        self._loading.check_unchanged(self._replaces)
+        if self._empties:
+            self._empty_the_database()
+        self._staging.mark(self._source.origin, 0 if self._empties else old_size, made_tokens)
+        for item in [table.definition for table in self._source.stored_tables] + self._early:
+            self._loading.make(item.sql, self._staging.definition(item))
+
+    def _empty_the_database(self) -> None:
+        run = self._session.run
+        self._session.drop(self._session.objects())
+        run(f"CREATE TABLE {UNFINISHED} (file TEXT, saved TEXT)")
+        run(f"INSERT INTO {UNFINISHED} VALUES (?, ?)", [self._source.origin, self._saved])
+        # A trigger that the server rejects must show while the old content can still be kept.
+        run("SAVEPOINT trial")
+        self._loading.make_all(self._source.definitions + self._source.triggers)
+        run("ROLLBACK TO trial")
+
+    def _load(self) -> None:
+        _log.info("committed the empty tables, whose names begin with %s", self._staging.prefix)
+        for table in self._source.stored_tables:
+            self._loading.filling.copy(table.name, table.columns, self._staging.prefix, self._rows_per_batch(table))
+        for index in self._late:
+            self._session.commit(partial(self._loading.make, index.sql, self._staging.definition(index)), again=True)
+
+    def _rows_per_batch(self, table: StoredTable) -> int:
+        """Each row may change another page of each index that exists already."""
+        indexes = self._source.schema.objects("index", table=table.name)
+        sizes = [self._sizes[index.name] for index in indexes if index not in self._late]
+        if sum(sizes) <= _LARGEST_COMMIT:
+            return ROWS
+        return _LARGEST_COMMIT // _PAGE // len(sizes)
+
+    def _swap(self) -> None:
+        self._session.progress("swapping the old tables for the new ones")
+        if not self._force:
+            self._loading.check_unchanged(self._replaces)
+        self._session.drop([item for item in self._session.objects() if not self._staging.owns(item.name)])
+        self._staging.rename([table.definition for table in self._source.tables] + self._source.indexes)
+        self._loading.make_all(self._source.views)
+        self._loading.finish()
+
+    def _stopped_by(self, cause: Error | Cancelled) -> Error:
+        """Drop the staged tables if possible, and return the error for a restore that has not swapped them.
+
+        It takes only the reason from its cause, whose class and effects concern just one of many statements.
+        """
+        if isinstance(cause, Cancelled):
+            cause = Interrupted("interrupted")
+        exit_code = self._exit_code(cause)
+        if exit_code in (ExitCode.INTERRUPTED, ExitCode.NO_LEADER):
+            self._session.hurry(_AFTER_INTERRUPT)
+        database = self._session.database
+        advice = [cause.advice] if cause.advice and cause.exit_code in (ExitCode.FAILED, ExitCode.REFUSED) else []
+        try:
+            if not self._drop_staged() and cause.exit_code is not ExitCode.UNKNOWN:
+                return Error(
+                    f"the restore stopped: its tables in {database} were dropped, probably by another restore",
+                    advice=f"Nothing of {self._source.name} was restored. Find out who else works on {database}.",
+                )
+        except (Error, Cancelled):
+            advice.append(f"It could not clean up: {how_to_clean_up(database)}")
+        detail = f"nothing was restored, and {database} has its old content"
+        if self._empties:
+            detail = f"nothing was restored, and {database} may be empty"
+            advice = [f"To start again, run:\n  {restore_command(self._source.origin, database)}"]
+        if self._saved:
+            advice.append(f"To bring the old content back instead, run:\n  {restore_command(self._saved, database)}")
+        error = Error(cause.reason, advice="\n".join(advice)).amended(context=cause.context)
+        return error.amended(context="the restore stopped", detail=detail, exit_code=exit_code, stays=self._empties)
+
+    def _exit_code(self, cause: Error) -> ExitCode:
+        if isinstance(cause, (Abandoned, Interrupted)):
+            return ExitCode.INTERRUPTED
+        if cause.exit_code in (ExitCode.UNKNOWN, ExitCode.NOT_APPLIED):
+            return ExitCode.FAILED  # whatever became of one batch, the restore has failed
+        return cause.exit_code
+
+    def _drop_staged(self) -> bool:
+        """Returns whether there were any. Raises Error."""
+        self._session.progress("dropping what was loaded")
+        staged = [item for item in self._session.objects() if self._staging.owns(item.name)]
+        self._session.commit(partial(self._session.drop, staged), again=True)
+        return bool(staged)
+
+
+def _outcome(error: Error | Cancelled) -> Outcome:
+    if isinstance(error, Cancelled):
+        return Outcome.UNKNOWN if error.doubt else Outcome.NOT_APPLIED
+    return error.outcome

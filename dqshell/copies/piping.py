@@ -1,0 +1,62 @@
+"""Pass a backup through a pipe. SQLite needs a real file, so it lies in a private temporary directory meanwhile."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from io import BufferedReader
+from tempfile import TemporaryDirectory
+from typing import BinaryIO, TextIO
+
+from ..errors import Error
+from ..storage.header import MAGIC
+from ..storage.source import PIECE
+from ..system.atomic_file import explained, scratch_directory, scratch_space
+from ..system.environment import OutputFailed, Reader
+from ..system.interrupts import look
+from ..system.progress import ReportProgress
+
+
+@contextmanager
+def scratch_path() -> Iterator[str]:
+    """The path for a new file, which is removed with all that lies beside it. Raises MachineError."""
+    with scratch_space():
+        directory = TemporaryDirectory(prefix="dqshell-", dir=scratch_directory())
+    with directory as name:
+        yield os.path.join(name, "backup.db")
+
+
+def open_pipe(path: str) -> BinaryIO:
+    with explained("read", path):
+        return BufferedReader(Reader(path))
+
+
+def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) -> None:
+    """Store the SQLite file that comes from a stream. Raises Error."""
+    with explained("read", name):
+        piece = stream.read(len(MAGIC))
+    if not piece:
+        raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
+    if piece != MAGIC:
+        raise Error(f"{name} is not an SQLite database", advice="If it is compressed, unpack it first, as with zcat.")
+    with scratch_space(), open(path, "xb") as file:
+        while piece:
+            look()
+            file.write(piece)
+            progress(f"reading {name}: {file.tell() >> 20} MiB")
+            with explained("read", name):
+                piece = stream.read(PIECE)
+
+
+def send(file: BinaryIO, stdout: TextIO) -> None:
+    """Write a file to standard output. Raises OutputFailed, BrokenPipeError."""
+    while piece := file.read(PIECE):
+        look()
+        try:
+            stdout.buffer.write(piece)
+        except BrokenPipeError:
+            raise
+        except OSError as error:
+            raise OutputFailed(error.errno, error.strerror, "standard output") from None
+    stdout.flush()
