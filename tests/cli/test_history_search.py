@@ -216,6 +216,6 @@ def test_an_undo_through_the_pipe_is_whole_or_nothing(fresh_cluster: ClusterFact
         done = sql(history(node.home, "--undo", first).stdout, *options)
         assert (done.code, done.stdout, sql(state).stdout) == (1, Facts("users 2"), now)
     done = sql(history(node.home, "--undo", first, "--partial").stdout)
-    assert (done.code, done.stdout, sql(state).stdout) == (0, Facts("users 2", "grants 2"), now)
+    assert (done.code, done.stdout, sql(state).stdout) == (1, Facts("users 2", "grants 2"), now)
     done = sql(history(node.home, "--undo", last, "--undo", first).stdout)
     assert (done.code, done.stdout, sql(state).stdout) == (0, "", before)

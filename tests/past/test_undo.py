@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from contextlib import closing
 from random import Random
@@ -46,7 +47,7 @@ def run(connection: sqlite3.Connection, lines: Sequence[str], keep_going: bool =
                 said += [row[0] for row in connection.execute(statement)]
             except sqlite3.Error as error:
                 succeeded = False
-                said += [] if "nothing was undone: see" in str(error) else [str(error)]
+                said += [] if re.match("nothing was undone: (see|each row)", str(error)) else [str(error)]
                 if not keep_going:
                     break
             statement = ""
@@ -127,7 +128,10 @@ def taken_back(
             now.execute(statement)
         before = rows_of(now)
         said, succeeded = run(now, script(log, *(back or [log.last - later]), partial=partial))
-        assert succeeded == (partial or all(line.startswith("notice: ") for line in said)), said
+        if partial:
+            assert succeeded == (repr(rows_of(now)) != repr(before)), said
+        else:
+            assert succeeded == all(line.startswith("notice: ") for line in said), said
         assert succeeded or rows_of(now) == before
         assert now.execute("SELECT name FROM temp.sqlite_master").fetchall() == []
         wide = any(len(row) > 500 for table in before.values() for row in table.values())  # Python cannot dump it
@@ -150,7 +154,7 @@ def test_a_row_that_a_trigger_changes_again_is_named(tmp_path: Path, partial: bo
     trigger = "CREATE TRIGGER g AFTER UPDATE OF a ON t BEGIN UPDATE t SET n = n + 1; END"
     statements = "CREATE TABLE t(a, n)", trigger, "INSERT INTO t VALUES (5, 0)", "UPDATE t SET a = 6"
     [said], dump = taken_back(tmp_path, *statements, partial=partial)
-    assert (said, values(dump)) == (Facts("t 1", "trigger"), [row])
+    assert (said, values(dump)) == (Facts("t 1", "trigger", "n"), [row])
 
 
 @pytest.mark.parametrize(("then", "value", "now"), [("TEXT", "'007'", "INT"), ("INT", "7", "TEXT"), ("", "7", "REAL")])
@@ -363,7 +367,7 @@ def test_a_row_that_a_trigger_replaces_unseen_is_noticed(tmp_path: Path) -> None
 def test_a_row_whose_rowid_is_taken_gets_another_on_request(tmp_path: Path, partial: bool, rows: list[str]) -> None:
     statements = "CREATE TABLE t AS SELECT 'old' a", "DELETE FROM t", "INSERT INTO t VALUES ('new')"
     said, dump = taken_back(tmp_path, *statements, later=1, partial=partial)
-    assert (said, values(dump)) == ([] if partial else [Facts("t 1", "rowid", "--partial")], rows)
+    assert (said, values(dump)) == ([] if partial else [Facts("t 1", "rowid")], rows)
 
 
 def test_unique_values_are_swapped_back(tmp_path: Path) -> None:

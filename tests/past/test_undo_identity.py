@@ -119,7 +119,7 @@ def test_a_row_that_got_the_key_of_another_is_left_alone(tmp_path: Path) -> None
     rows = "INSERT INTO t VALUES ('a', 1), ('b', 2)"
     moves = "UPDATE t SET k = 'c' WHERE k = 'a'", "UPDATE t SET k = 'a' WHERE k = 'b'"
     [said], _ = taken_back(tmp_path, (KEYED, rows), "UPDATE t SET v = 2", *moves, back=[2])
-    assert said == Facts("t 'a'", "entry 3", "key")
+    assert said == Facts("t 'a'", "entry 4", "cannot tell")
 
 
 def test_a_table_that_one_transaction_has_rebuilt_keeps_its_rows(tmp_path: Path) -> None:

@@ -93,7 +93,7 @@ def test_a_table_that_had_no_rowids_has_moved_none(tmp_path):
 
 
 def test_a_new_row_is_not_taken_for_an_equal_one_that_was_inserted_later(tmp_path):
-    assert undo_of(tmp_path, USERS, CY, "DELETE FROM users WHERE id = 3", CY) == refused("users 3")
+    assert undo_of(tmp_path, USERS, CY, "DELETE FROM users WHERE id = 3", CY) == in_doubt("users 3")
 
 
 # The later children of a row.
@@ -121,13 +121,18 @@ def test_a_child_that_went_before_an_update_does_not_hide_an_older_row_that_has_
 )
 def test_a_new_row_stays_for_a_child_in_any_table_that_spells_its_key_otherwise(tmp_path, tables, child):
     transactions = "INSERT INTO p(a) VALUES ('x')", f"INSERT INTO {child}(up) VALUES ('X')"
-    assert undo_of(tmp_path, tables, *transactions, partial=True) == undone(naming=["p 1"])
+    assert undo_of(tmp_path, tables, *transactions, partial=True) == refused("p 1")
 
 
 def test_a_parent_that_may_be_another_stays_with_whichever_of_its_children_stays(tmp_path):
     change, since = (BOB, EVE, GUEST, grant(9, 2), grant(10, 2)), ["UPDATE grants SET role = 0 WHERE id = 9"]
     end = undo_of(tmp_path, (*USERS, REVOKE), change, since=since, partial=True)
     assert end == undone("-grants(8, 2, 'guest')", "-grants(10, 2, 'guest')", naming=["grants 9", "users 2"])
+
+
+def test_a_new_row_stays_for_a_newer_child_although_its_first_one_is_gone(tmp_path):
+    swap = "DELETE FROM grants WHERE id = 8", grant(9, 3)
+    assert undo_of(tmp_path, USERS, (CY, grant(8, 3)), swap, partial=True) == refused("users 3")
 
 
 def test_a_cascade_is_noticed_although_the_undo_also_inserts_a_parent(tmp_path):
@@ -144,13 +149,13 @@ def test_a_parent_that_comes_back_too_is_followed_from_the_first_change_of_its_c
 
 def test_none_of_several_rows_comes_back_to_the_successor_of_their_parent(tmp_path):
     end = undo_of(tmp_path, (*USERS, GUEST), "DELETE FROM grants", BOB, EVE, partial=True)
-    assert end == undone(naming=["users 2", "grants 7", "grants 8"])
+    assert end == refused("users 2", "grants 7", "grants 8")
 
 
 def test_an_updated_row_does_not_go_back_to_the_successor_of_a_guessed_parent(tmp_path):
     first = USERS[0], USERS[2], "CREATE TABLE t AS SELECT 2 user_id"
     end = undo_of(tmp_path, first, (BOB, "UPDATE t SET user_id = 1"), EVE, partial=True)
-    assert end == undone(naming=["users 2", "t 1"])
+    assert end == refused("users 2", "t 1")
 
 
 def test_a_child_that_refers_to_the_new_value_of_a_parent_does_not_show_that_it_stayed(tmp_path):

@@ -1,7 +1,7 @@
 """Random transactions that reuse ids often, then an undo: the result is exactly the referee's, or nothing has changed.
 
 The referee gives each row an identity that is not in the database: SQLite's temporary triggers note each INSERT. For
-more seeds, with 12 undos each: python -m tests.past.test_undo_random N
+more seeds, with 12 single undos and a series of undos each: python -m tests.past.test_undo_random N
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import sqlite3
 import sys
 from collections import Counter
 from contextlib import closing
-from itertools import pairwise
+from itertools import count, pairwise
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
@@ -25,10 +25,10 @@ from tests.past.test_undo import reopened, run, script
 from tests.storage.build import Home
 
 TABLES = (
-    "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT {unique}, grants INTEGER DEFAULT 0, n)",
+    "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT {unique}, grants INTEGER DEFAULT 0, n, updated_at DEFAULT 0)",
     "CREATE TABLE grants(id INTEGER PRIMARY KEY, user REFERENCES users ON DELETE {action} ON UPDATE CASCADE, role)",
     "CREATE TABLE tree(k TEXT PRIMARY KEY, up REFERENCES tree ON DELETE CASCADE, place UNIQUE) WITHOUT ROWID",
-    "CREATE TABLE notes(text)",
+    "CREATE TABLE notes(text, updated_at DEFAULT 0)",
     "CREATE TABLE audit(id INTEGER PRIMARY KEY, what)",
 )
 KEYS = {"users": "id", "grants": "id", "tree": "k", "notes": "rowid"}  # parents first; audit is not judged
@@ -43,6 +43,19 @@ TRIGGERS = (
     "CREATE TRIGGER b AFTER DELETE ON grants BEGIN UPDATE users SET grants = grants - 1 WHERE id = old.user; END",
     "CREATE TRIGGER c AFTER INSERT ON users BEGIN INSERT INTO grants(user, role) VALUES (new.id, 'first'); END",
     "CREATE TRIGGER e BEFORE UPDATE ON tree WHEN new.place = 3 BEGIN SELECT RAISE(IGNORE); END",
+)
+STAMPING = tuple(
+    f"CREATE TRIGGER s{number} {event} BEGIN UPDATE {table} SET updated_at = datetime('now') WHERE rowid = {row}; END"
+    for number, (event, table, row) in enumerate(
+        [
+            ("AFTER UPDATE ON users", "users", "new.id"),
+            ("AFTER UPDATE OF name, n ON users", "users", "new.id"),
+            ("AFTER UPDATE ON users WHEN new.updated_at IS old.updated_at", "users", "new.id"),
+            ("AFTER INSERT ON users", "users", "new.id"),
+            ("AFTER INSERT ON grants", "users", "new.user"),
+            ("AFTER UPDATE ON notes", "notes", "old.rowid"),
+        ]
+    )
 )
 ENTRIES = 25
 
@@ -80,12 +93,19 @@ def statement(chance: Random) -> str:
             f"UPDATE tree SET up = 'k{b}' WHERE k = 'k{a}'",
             "UPDATE tree SET place = -place; UPDATE tree SET place = 10 + place",
             f"DELETE FROM tree WHERE k = 'k{a}'",
-            *[f"INSERT INTO notes VALUES ({a % 2}), ({b % 2})"] * 2,
+            *[f"INSERT INTO notes(text) VALUES ({a % 2}), ({b % 2})"] * 2,
             f"DELETE FROM notes WHERE rowid >= {a}",
             f"DELETE FROM notes WHERE rowid = {a}",
+            f"UPDATE notes SET text = {b} WHERE rowid = {a}",
             "DELETE FROM audit",
         ]
     )
+
+
+def set_clock(connection: sqlite3.Connection, year: int) -> None:
+    """Make the time repeatable. As with a real clock, changes that follow each other may get the same one."""
+    calls = count()
+    connection.create_function("datetime", 1, lambda _: f"{year + next(calls) // 3}-01-01 00:00:00")
 
 
 class Referee:
@@ -93,6 +113,8 @@ class Referee:
 
     def __init__(self, path: Path, schema: list[str]) -> None:
         self.database = Recorded(path)
+        set_clock(self.database.connection, 2000)
+        self.rows: list[Any] = [{}, {}]  # as SELECT returns them, with their timestamps
         self.commands = [self.database.run(*schema) or b""]
         self.states: list[State] = [{}, {}]
         self.sql = self.database.connection.execute
@@ -121,6 +143,13 @@ class Referee:
             self.sql("UPDATE OR REPLACE who SET key = ? WHERE name = 'notes' AND key = ?", (now, was))
         self._note(command)
 
+    def note_undo(self, result: State) -> None:
+        """The rows that an undo has put back are the old ones."""
+        self.sql("DELETE FROM who")
+        for (table, key), row in result.items():
+            self.sql("INSERT INTO who VALUES (?, ?, ?)", (row.identity, table, key))
+        self.commit([])
+
     def _note(self, command: bytes | None) -> None:
         if not command:
             return
@@ -131,10 +160,22 @@ class Referee:
             state[table, key] = Row(who[table, key], values, who.get((parents, values.get(column))))
         self.commands.append(command)
         self.states.append(state)
+        self.rows.append(self.database.rows())
 
 
 def flat(rows: dict[str, Any]) -> dict[tuple[str, Any], dict[str, Any]]:
-    return {(table, key): values for table in KEYS for key, values in rows[table].items()}
+    return {(table, key): values | {"updated_at": 0} for table in KEYS for key, values in rows[table].items()}
+
+
+def hides_a_timestamp(said: list[str], old: Any, new: Any, before: Any, after: Any) -> bool:
+    """Whether the undo of the step from `old` to `new` has left a timestamp different, and has not named the column."""
+    for table in "users", "notes":
+        for key, row in after[table].items():
+            is_ours = repr(old[table].get(key)) != repr(new[table].get(key))
+            wanted = (old if is_ours else before)[table][key]
+            if row["updated_at"] != wanted["updated_at"] and f"{table}.updated_at" not in " ".join(said):
+                return True
+    return False
 
 
 def as_promised(states: list[State]) -> list[State]:
@@ -208,19 +249,27 @@ def touches_a_stranger(result: dict[tuple[str, Any], dict[str, Any]], states: li
     return False
 
 
+def random_schema(chance: Random) -> list[str]:
+    action, unique = chance.choice(["CASCADE", "SET NULL", "NO ACTION"]), chance.choice(["UNIQUE COLLATE NOCASE", ""])
+    tables = [table.format(action=action, unique=unique) for table in TABLES]
+    return tables + chance.sample(STAMPING, chance.choice([0, 1, 2]))
+
+
+def transaction(chance: Random) -> list[str]:
+    return "; ".join(statement(chance) for _ in range(chance.choice([1, 1, 2, 3]))).split("; ")
+
+
 def campaign(path: Path, seed: int) -> list[str]:
     """Returns how each undo has ended: "exact", "partial", "refused", or "wrong" with its numbers."""
     chance = Random(seed)
-    action, unique = chance.choice(["CASCADE", "SET NULL", "NO ACTION"]), chance.choice(["UNIQUE COLLATE NOCASE", ""])
     triggers = chance.sample(TRIGGERS, chance.choice([0, 0, 0, 2, 4]))
     logging = chance.sample(LOGGING, chance.choice([0, 0, 1, 3]))
-    tables = [table.format(action=action, unique=unique) for table in TABLES]
-    referee = Referee(path / "library", [*tables, *triggers, *logging])
+    referee = Referee(path / "library", [*random_schema(chance), *triggers, *logging])
     while len(referee.commands) < ENTRIES:
         if chance.random() < 0.02:
             referee.vacuum()
         else:
-            referee.commit("; ".join(statement(chance) for _ in range(chance.choice([1, 1, 2, 3]))).split("; "))
+            referee.commit(transaction(chance))
     (path / "home").mkdir()
     home = Home(path / "home")
     home.write(1, referee.commands)
@@ -234,6 +283,7 @@ def campaign(path: Path, seed: int) -> list[str]:
             states = as_promised(referee.states[: end + 1] + referee.states[end + 1 : present + 1][-1:])
             partial = turn % 4 == 0 and not triggers
             with closing(reopened(log, path / f"{turn}.db", present)) as connection:
+                set_clock(connection, 5000)
                 before = rows_of(connection)
                 log.last = end
                 lines = script(log, *entries, partial=partial)
@@ -243,9 +293,12 @@ def campaign(path: Path, seed: int) -> list[str]:
                 assert connection.execute("PRAGMA foreign_key_check").fetchall() == []
             if not succeeded:
                 has_reason = triggers or logging or partial or entries != list(range(entries[0], present + 1))
-                outcome, is_wrong = "refused", not (said and has_reason and repr(after) == repr(before))
+                outcome, is_wrong = "refused", not ((said or partial) and has_reason and repr(after) == repr(before))
             elif partial:
-                outcome, is_wrong = "partial", touches_a_stranger(flat(after), states, entries)
+                outcome, is_wrong = (
+                    "partial",
+                    repr(after) == repr(before) or touches_a_stranger(flat(after), states, entries),
+                )
             else:
                 result = flat(after)
                 if triggers:  # a row that a trigger has added is named in a notice
@@ -255,6 +308,60 @@ def campaign(path: Path, seed: int) -> list[str]:
                 outcome, is_wrong = "exact", not is_right(result, expected(states, entries))
             ends.append(f"wrong: seed {seed}, {outcome}, {entries}, {end}, {present}" if is_wrong else outcome)
     return ends
+
+
+def series(path: Path, seed: int) -> list[str]:
+    """Undos that get into the log, between new transactions. Returns how each has ended.
+
+    The first ones go back step by step, and must succeed, if need be without their doubts. The others take any entry,
+    even an undo, and may be refused.
+    """
+    chance = Random(seed)
+    referee = Referee(path / "library", [*random_schema(chance), *chance.sample(LOGGING, chance.choice([0, 0, 3]))])
+    referee.rows[1] = referee.database.rows()
+    connection, commands = referee.database.connection, referee.commands
+    (path / "home").mkdir()
+    home = Home(path / "home")
+    ends: list[str] = []
+    waiting: list[int] = []  # the entries that are not undone
+    while len(ends) < 20:
+        last, is_in_order = len(commands), len(ends) < 10
+        if last < 12 or not waiting or chance.random() < 0.3:
+            # An undo that frees or allocates pages cannot sign its entry.
+            large = ["INSERT INTO notes(text) VALUES (zeroblob(5000))"] * (chance.random() < 0.1)
+            # An emptied audit cannot come back, because the undos fire triggers that take its ids.
+            referee.commit([sql for sql in transaction(chance) if sql != "DELETE FROM audit"] + large)
+            waiting += range(last + 1, len(commands) + 1)
+            continue
+        entry = waiting.pop() if is_in_order else last - chance.randrange(7)
+        segment = home.write(1, commands)
+        with open_log(DataPlace(str(home), "home")) as log:
+            lines = script(log, entry)
+        segment.unlink()
+        outcome = "step by step" if is_in_order else "out of order"
+        said, succeeded = run(connection, lines)
+        if is_in_order and not succeeded:
+            outcome += ", in doubt"
+            said, succeeded = run(connection, [line for line in lines if not line.endswith("in doubt")])
+        rows, after = referee.rows, rows_of(connection)
+        wanted = expected(as_promised(referee.states), [entry])
+        if succeeded:
+            is_wrong = not is_right(flat(after), wanted)
+            is_wrong = is_wrong or hides_a_timestamp(said, rows[entry - 1], rows[entry], rows[last], after)
+        else:
+            outcome, is_wrong = f"{outcome}, refused", is_in_order or repr(after) != repr(rows[last])
+        if is_wrong:
+            return [*ends, f"wrong: seed {seed}, {outcome}, {entry}, {last}, {said}"]
+        if succeeded:
+            referee.note_undo(wanted or {})
+        ends.append(outcome)
+    return ends
+
+
+@pytest.mark.thorough
+def test_undos_follow_each_other(tmp_path_factory: pytest.TempPathFactory) -> None:
+    ends = {end for seed in range(4) for end in series(tmp_path_factory.mktemp("undo"), seed)}
+    assert ends - {"step by step, in doubt"} == {"step by step", "out of order", "out of order, refused"}
 
 
 @pytest.mark.thorough
@@ -268,6 +375,7 @@ def test_an_undo_is_exact_or_changes_nothing(tmp_path_factory: pytest.TempPathFa
 if __name__ == "__main__":
     total: Counter[str] = Counter()
     for number in range(int(sys.argv[1])):
-        with TemporaryDirectory() as directory:
-            total.update(campaign(Path(directory), number))
+        for play in campaign, series:
+            with TemporaryDirectory() as directory:
+                total.update(play(Path(directory), number))
     print(*[f"{count} {end}" for end, count in total.items()], sep="\n")

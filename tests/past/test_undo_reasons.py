@@ -6,7 +6,7 @@ import pytest
 
 from tests.facts import Facts
 from tests.past import test_undo_references as references
-from tests.past.test_undo_references import BOB, COUNT, CY, DEMOTE, GUEST, RENAME, REVOKE, USERS, grant
+from tests.past.test_undo_references import BOB, COUNT, CY, DEMOTE, GUEST, RENAME, REVOKE, USERS
 from tests.past.test_undo_script import (
     DELETE,
     FTS,
@@ -72,7 +72,8 @@ def test_a_conflict_says_whether_only_its_row_stays(tmp_path, partial):
 
 
 def test_a_row_that_is_certainly_another_one_is_named_without_its_parent(tmp_path):
-    assert undo_of(tmp_path, USERS, DEMOTE, REVOKE, grant(7, 2), since=[COUNT]) == refused("grants 7")
+    other = "INSERT INTO grants VALUES (7, 2, 'other')"
+    assert undo_of(tmp_path, USERS, DEMOTE, REVOKE, other, since=[COUNT]) == refused("grants 7")
 
 
 @pytest.mark.parametrize("partial", [False, True])

@@ -121,7 +121,7 @@ def test_a_parent_may_move_to_a_new_parent_of_its_own(tmp_path):
 
 def test_a_row_stays_away_if_the_parent_of_its_parent_has_changed_after_the_log(tmp_path):
     end = undo_of(tmp_path, DOORS, "DELETE FROM doors", since=[RENAME], partial=True)
-    assert (end.verdict, len(end.said), end.changes) == ("undone", 3, [])
+    assert (end.verdict, len(end.said), end.changes) == ("refused", 3, [])
 
 
 @pytest.mark.parametrize(("key", "end"), [("", refused("users 2")), ("AUTOINCREMENT", undone(*PROMOTED))])
@@ -149,7 +149,7 @@ def test_a_parent_is_followed_whatever_its_key_is(tmp_path, key):
     tables = f"CREATE TABLE p(a, b, c, {key})", "CREATE TABLE c(a, b, FOREIGN KEY(a, b) REFERENCES p(a, b))"
     parent = "INSERT INTO p VALUES (1, 2, 'x')"
     first = *tables, parent, "INSERT INTO c VALUES (1, 2)"
-    assert undo_of(tmp_path, first, "DELETE FROM c", "DELETE FROM p", parent) == refused("p")
+    assert undo_of(tmp_path, first, "DELETE FROM c", "DELETE FROM p", parent) == in_doubt("p")
 
 
 def test_a_row_follows_its_parent_from_its_first_entry_if_it_has_not_moved(tmp_path):
@@ -294,7 +294,7 @@ def test_a_new_row_stays_for_a_later_child_but_its_first_child_goes(tmp_path, ac
 
 def test_a_new_row_stays_with_a_child_that_stays(tmp_path):
     end = undo_of(tmp_path, USERS, (CY, grant(8, 3)), "UPDATE grants SET role = 'other'", partial=True)
-    assert end == undone(naming=["grants 8", "users 3"])
+    assert end == refused("grants 8", "users 3")
 
 
 def test_a_new_row_goes_while_the_table_of_its_children_comes_back(tmp_path):
@@ -311,7 +311,7 @@ def test_a_name_is_taken_back_while_the_table_of_its_children_comes_back(tmp_pat
     ("change", "later", "end"),
     [
         (COUNT, COUNT, undone(*PROMOTED, naming=["users 2"])),
-        (RENAME, COUNT, undone(naming=["users 2", "grants 7"])),
+        (RENAME, COUNT, refused("users 2", "grants 7")),
         (COUNT, REVOKE, undone("+users(2, 'bob', 0)", "-users(2, 'bob', 1)", naming=["grants 7"])),
     ],
 )
@@ -321,25 +321,25 @@ def test_an_updated_parent_and_its_child_stay_together_only_if_it_may_be_another
 
 def test_a_parent_that_may_be_another_stays_with_its_new_child(tmp_path):
     end = undo_of(tmp_path, (*USERS, REVOKE), (BOB, EVE, GUEST), since=["UPDATE grants SET role = 1"], partial=True)
-    assert end == undone(naming=["grants 8", "users 2"])
+    assert end == refused("grants 8", "users 2")
 
 
 def test_a_child_does_not_come_back_to_a_successor_with_the_same_values_that_stays(tmp_path):
     again = EVE.replace("eve", "bob")
     end = undo_of(tmp_path, USERS, BOB, again, back=[2, 3], since=[COUNT], partial=True)
-    assert end == undone(naming=["users 2", "grants 7"])
+    assert end == refused("users 2", "grants 7")
 
 
 def test_a_successor_with_the_same_name_stays_with_its_child(tmp_path):
     successor = "INSERT INTO users VALUES (2, 'bob', 5)", GUEST
     since = ["UPDATE grants SET role = 1"]
     end = undo_of(tmp_path, (*USERS, REVOKE), BOB, successor, back=[2, 3], since=since, partial=True)
-    assert end == undone(naming=["grants 8", "users 2"])
+    assert end == refused("grants 8", "users 2")
 
 
 def test_a_parent_that_is_back_already_is_not_inserted_again(tmp_path):
     end = undo_of(tmp_path, (*USERS, REVOKE), BOB, since=[EVE.replace("eve", "bob")], partial=True)
-    assert end == undone()
+    assert end == refused()
 
 
 def test_a_cascade_within_a_table_is_noticed(tmp_path):
@@ -404,7 +404,7 @@ def test_children_that_changed_before_such_an_update_are_no_obstacle(tmp_path):
 
 def test_all_such_updates_stay_if_one_has_lost_a_child_after_the_log(tmp_path):
     end = undo_of(tmp_path, USERS, "UPDATE users SET name = name || '!'", since=[REVOKE], partial=True)
-    assert end == undone(naming=["grants", "users 1", "users 2"])
+    assert end == refused("grants", "users 1", "users 2")
 
 
 # References that no foreign key declares.
@@ -422,7 +422,7 @@ def test_a_partial_undo_guesses_references_from_the_names_of_columns(tmp_path, c
     tables = USERS[0], "CREATE TABLE kinds(id INTEGER PRIMARY KEY)", USERS[1], f"CREATE TABLE t({column})"
     first = *tables, USERS[2], "INSERT INTO kinds VALUES (2)", "INSERT INTO t VALUES (2)"
     end = undo_of(tmp_path, first, (BOB, "DELETE FROM t"), EVE, partial=True)
-    assert end == (undone(naming=["users 2", "t"]) if refers else undone("+t(2)", naming=["users 2"]))
+    assert end == (refused("users 2", "t") if refers else undone("+t(2)", naming=["users 2"]))
 
 
 def test_a_row_comes_back_to_a_guessed_parent_that_was_only_updated(tmp_path):

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from tests.facts import Facts
-from tests.past.undoing import UNREADABLE, History, refused, undo_of, undone
+from tests.past.undoing import UNREADABLE, History, in_doubt, refused, undo_of, undone
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE, v)"
 ROWS = TABLE, "INSERT INTO t VALUES (1, 'a', 0), (2, 'b', 0)"
@@ -56,16 +56,16 @@ def test_a_second_run_changes_nothing_and_runs_no_trigger(tmp_path, change, part
     history = History(tmp_path, ROWS, change, ("CREATE TABLE log(n)", *logs))
     lines = history.script(2, partial=partial)
     assert history.run(lines).verdict == "undone"
-    assert history.run(lines) == (undone() if partial else refused("t"))
+    assert history.run(lines) == (refused() if partial else refused("t"))
 
 
 def test_a_partial_undo_does_not_name_a_row_that_the_log_shows_to_be_back(tmp_path):
-    assert undo_of(tmp_path, ROWS, INSERT, "DELETE FROM t WHERE id = 3", partial=True) == undone()
+    assert undo_of(tmp_path, ROWS, INSERT, "DELETE FROM t WHERE id = 3", partial=True) == refused()
 
 
 def test_a_row_that_was_replaced_between_two_entries_does_not_come_back(tmp_path):
     gone, again = "DELETE FROM t WHERE id = 1", "INSERT INTO t VALUES (1, 'a', 1)"
-    assert undo_of(tmp_path, ROWS, UPDATE, gone, again, gone, back=[2, 5]) == refused("t 1")
+    assert undo_of(tmp_path, ROWS, UPDATE, gone, again, gone, back=[2, 5]) == in_doubt("t 1")
 
 
 def test_a_key_that_another_row_had_in_between_is_not_unchanged(tmp_path):
@@ -144,12 +144,12 @@ def test_a_row_that_depends_on_one_that_stays_by_way_of_others_stays_too(tmp_pat
 def test_a_row_comes_back_only_if_its_unique_values_are_free(tmp_path, columns, later, is_free):
     first = f"CREATE TABLE t({columns})", "INSERT INTO t VALUES (1, 'x', 'y'), (9, 9, 9)"
     end = undo_of(tmp_path, first, "DELETE FROM t WHERE id = 1", f"INSERT INTO t VALUES {later}", partial=True)
-    assert end == (undone("+t(1, 'x', 'y')") if is_free else undone(naming=["t"]))
+    assert end == (undone("+t(1, 'x', 'y')") if is_free else refused("t"))
 
 
 def test_a_row_stays_away_with_the_one_that_would_have_given_up_its_value(tmp_path):
     moved = DELETE, "UPDATE t SET u = 'b'"
-    assert undo_of(tmp_path, ROWS, moved, "UPDATE t SET v = 5", partial=True) == undone(naming=["t 1", "t 2"])
+    assert undo_of(tmp_path, ROWS, moved, "UPDATE t SET v = 5", partial=True) == refused("t 1", "t 2")
 
 
 def test_a_row_that_a_unique_expression_keeps_away_is_named(tmp_path):
@@ -184,7 +184,7 @@ def test_only_unique_values_are_put_aside_for_a_swap(tmp_path):
 def test_a_partial_undo_leaves_no_value_that_was_put_aside(tmp_path):
     guard = trigger("BEFORE UPDATE", "SELECT RAISE(IGNORE) WHERE new.u IN ('a', 'b')")
     end = undo_of(tmp_path, ROWS, SWAP, guard, partial=True)
-    assert end == undone(naming=["t", "t"])
+    assert end == refused("t", "t")
 
 
 # Rows without a key.
@@ -196,8 +196,8 @@ LOOSE = "CREATE TABLE t(v)", "INSERT INTO t VALUES ('a'), ('b'), ('c')"
     ("since", "end"),
     [
         ("(2, 'other')", undone("+t('b')")),
-        ("(2, 'b')", undone(naming=["t 2"])),
-        ("(2, 'other'), (9, 'b')", undone(naming=["t 2"])),
+        ("(2, 'b')", refused("t 2")),
+        ("(2, 'other'), (9, 'b')", refused("t 2")),
         ("(2, 'other'), (0, 'b')", undone("+t('b')")),
         ("(9, 'b')", undone("+t('b')")),
     ],
@@ -360,7 +360,7 @@ def test_a_partial_undo_keeps_new_definitions_and_brings_dropped_ones_back(tmp_p
 
 
 def test_the_rows_of_a_dropped_table_do_not_go_into_a_later_one_of_its_name(tmp_path):
-    assert undo_of(tmp_path, ROWS, "DROP TABLE t", TABLE, partial=True) == undone(naming=["t"])
+    assert undo_of(tmp_path, ROWS, "DROP TABLE t", TABLE, partial=True) == refused("t")
 
 
 def test_a_dropped_trigger_comes_back_after_the_rows(tmp_path):
@@ -429,7 +429,7 @@ def test_no_child_comes_back_to_a_row_that_a_trigger_has_put_in_its_parents_plac
 @pytest.mark.parametrize("partial", [False, True])
 def test_a_row_that_a_trigger_keeps_from_changing_is_named(tmp_path, change, event, partial):
     end = undo_of(tmp_path, ROWS, change, trigger(f"BEFORE {event}", "SELECT RAISE(IGNORE)"), partial=partial)
-    assert end == (undone(naming=["t"]) if partial else refused("t"))
+    assert end == refused("t")
 
 
 def test_a_trigger_may_rewrite_other_rows_of_the_same_table_with_their_own_values(tmp_path):
@@ -456,7 +456,7 @@ def test_a_partial_undo_names_both_what_stays_and_what_a_trigger_has_put_in_the_
 
 def test_a_row_without_a_key_that_a_trigger_keeps_away_is_named(tmp_path):
     guard = trigger("BEFORE INSERT", "SELECT RAISE(IGNORE)")
-    assert undo_of(tmp_path, LOOSE, "DELETE FROM t WHERE v = 'b'", guard, partial=True) == undone(naming=["t 2"])
+    assert undo_of(tmp_path, LOOSE, "DELETE FROM t WHERE v = 'b'", guard, partial=True) == refused("t 2")
 
 
 LOG = "CREATE TABLE log(id INTEGER PRIMARY KEY, what)"

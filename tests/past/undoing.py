@@ -67,6 +67,18 @@ class History:
         with open_log(DataPlace(str(self.home), "home")) as log:
             return script(log, *entries, partial=partial)
 
+    def commit(self, *statements):
+        """Add an entry to the log, with these statements and all that was committed since the last one."""
+        self.commands.append(self.database.run(*statements))
+        self.home.write(len(self.commands), self.commands[-1:])
+
+    def undo(self, *entries, partial=False):
+        """Run an undo, and add it to the log if it has succeeded, even if only without its doubts."""
+        end = self.run(self.script(*entries, partial=partial))
+        if end.verdict != "refused":
+            self.commit()
+        return end
+
     def contents(self):
         objects = self.connection.execute("SELECT type, name FROM sqlite_master WHERE sql NOT NULL").fetchall()
         found = Counter(f"{kind} {name}" for kind, name in objects)

@@ -14,7 +14,8 @@ from ...past.changes import UPDATE, Change
 from ...past.lines import masked
 from ...past.log import open_newest
 from ...past.selection import during, is_noise, product_of
-from ...past.undo import Span, read_undone, undo
+from ...past.undo import Span, read_undone, undo, undo_with_advice
+from ...system.shell_command import shell_command
 
 
 def read_span(text: str) -> Span:
@@ -40,7 +41,10 @@ def print_undo(
         # The script cannot be masked like a list, because the masks would get into the data.
         if product and any(masked(change, product) is not change for change in changes):
             raise Refused("the SQL contains secrets", advice="Send it to a pipe or a file, or use --show-secrets.")
-        lines = undo(log, undone, partial=partial)
+        if partial:
+            lines = undo(log, undone, partial=True)
+        else:
+            lines = undo_with_advice(log, undone, lambda *options: _command(undone.database, spans, options))
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:
             warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
@@ -49,3 +53,11 @@ def print_undo(
         console.line(line)
     if undone.left_out:
         console.notice(f"the heartbeat updates in {undone.left_out} of these entries are not undone")
+
+
+def _command(database: str, spans: Sequence[Span], options: Sequence[str]) -> str:
+    """The command that prints the undo of these entries."""
+    words = []
+    for first, last in spans:
+        words += ["--undo", str(first) if first == last else f"{first}..{last}"]
+    return shell_command("dqshell", "history", *words, *options, "--", database)

@@ -2,6 +2,8 @@
 
     rows            what the transactions have changed, taken together
     current_schema  the tables as they are at the end of the log: keys, references, and what triggers reach
+    timestamps      the columns that triggers set to the current time
+    signature       which entries are earlier undos
     later           what the other entries have changed, up to the end of the log
     identity        whether a key still means the same row
     parents         the checks of the rows that are referred to
@@ -10,6 +12,9 @@
     checks          the conditions under which a row cannot be taken back
     plan            puts these together
     script          the statements
+    result          those of them that check the result, and commit or roll back
+    findings        how both note what they find
+    rehearsal       what to advise if they fail
 
 The log decides which row is which. The cluster may have changed after the log's end, so the script also compares the
 rows itself, inside its transaction.
@@ -17,7 +22,8 @@ rows itself, inside its transaction.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import closing
 
 from ...system.log import Logger
 from ..log import Log, open_rest
@@ -28,10 +34,13 @@ from .identity import Identity
 from .later import Later
 from .parents import Parents
 from .plan import make_plan
+from .rehearsal import find_advice
+from .result import with_advice
 from .rows import Span, Undone, read_undone
 from .script import UndoScript
+from .signature import Signatures
 
-__all__ = ["Span", "Undone", "read_undone", "undo"]
+__all__ = ["Span", "Undone", "read_undone", "undo", "undo_with_advice"]
 
 _log = Logger(__name__)
 
@@ -44,10 +53,15 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
         len(undone.rows),
         len(undone.definitions),
     )
-    with open_rest(log, undone.entries[0]) as rest, open_copy(rest, undone.database, rest.last) as copy:
+    with (
+        open_rest(log, undone.entries[0]) as rest,
+        open_copy(rest, undone.database, rest.last) as copy,
+        closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
+    ):
         present = Present(copy.connection)
-        identity = Identity(Later(rest, undone, present), present)
-        plan = make_plan(undone, present, identity, partial=partial)
+        later = Later(rest, undone, present, signed)
+        identity = Identity(later, present)
+        plan = make_plan(undone, present, later, identity, partial=partial)
         _log.debug(
             "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
             plan.log_end,
@@ -57,3 +71,11 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
         parents = Parents(identity, present, product_of(undone.tables))
         checks = Checks(plan, present, identity, parents, partial=partial)
         return list(UndoScript(plan, present, checks, partial=partial).lines())
+
+
+def undo_with_advice(log: Log, undone: Undone, command: Callable[..., str]) -> Sequence[str]:
+    """The script of a whole undo, which says what to do if it fails. `command` is as for `find_advice`."""
+    lines = undo(log, undone)
+    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
+        advice = find_advice(copy.connection, lines, lambda: undo(log, undone, partial=True), command)
+    return with_advice(lines, advice)

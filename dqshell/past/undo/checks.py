@@ -14,7 +14,19 @@ from .identity import Identity, doubt, may_be_another
 from .parents import Check, Parents
 from .plan import UndoPlan
 from .rows import UndoneRow
-from .terms import exists, has_key, has_values, is_as_left, is_back, key_of, label, loosely, matches, values_of
+from .terms import (
+    exists,
+    has_key,
+    has_values,
+    is_as_left,
+    is_back,
+    key_of,
+    label,
+    label_in_trigger,
+    loosely,
+    matches,
+    values_of,
+)
 
 _REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # names of columns that probably refer to a row
 
@@ -95,7 +107,7 @@ class Checks:
         elif table.rowid not in key_of(table, row):
             yield Check("a row with its key exists", self._unless_back(table, row, taken))
         elif not self._partial:
-            yield Check("a row with its rowid exists; --partial gives it another", taken)
+            yield Check("a row with its rowid exists", taken)
         else:  # it gets another rowid, but only once
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
             yield Check("a row with its values exists", f"{taken} AND {exists(table.name, same)}")
@@ -164,9 +176,12 @@ class Checks:
             for to, column in zip(reference.to, reference.columns, strict=True)
         )
         parent_row = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
-        count = f"(SELECT count(*) FROM {parent_row} JOIN {identifier(reference.child)} c ON {same})"
+        newer = f"SELECT 1 FROM {parent_row} JOIN {identifier(reference.child)} c ON {same}"
         # The children that are taken back are known. Any further one came later, and would lose its parent.
-        yield Check(f"a newer row of {reference.child} refers to it", f"{count} > {len(children)}")
+        if children:
+            known = ", ".join(map(self._label, children))
+            newer += f" WHERE {label_in_trigger(self._tables[reference.child].table, 'c')} NOT IN ({known})"
+        yield Check(f"a newer row of {reference.child} refers to it", f"EXISTS ({newer})")
 
     def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a row which comes back does not get the children of another one that had its key meanwhile."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...driver import Value
 from ...errors import Error
@@ -73,6 +73,14 @@ class Reference:
     columns: tuple[str, ...]
     parent: str
     to: tuple[str, ...]
+
+
+class Write(NamedTuple):
+    """A change that a statement may make."""
+
+    table: str
+    column: str | None  # None for an INSERT or a DELETE
+    is_triggered: bool
 
 
 @contextmanager
@@ -200,13 +208,16 @@ class Present:
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
         """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""
-        by_triggers: set[str] = set()
-        others: set[str] = set()
+        writes = self.writes(statement)
+        by_triggers = {write.table for write in writes if write.is_triggered}
+        return by_triggers, {write.table for write in writes if not write.is_triggered}
 
-        def note(action: int, table: str | None, _column: object, _database: object, trigger: str | None) -> int:
+    def writes(self, statement: str) -> set[Write]:
+        found = set()
+
+        def note(action: int, table: str | None, column: str | None, _database: object, trigger: str | None) -> int:
             if action in _WRITES and table and not table.startswith("sqlite_"):
-                written = by_triggers if trigger else others
-                written.add(table)
+                found.add(Write(table, column, bool(trigger)))
             return sqlite3.SQLITE_OK
 
         # While SQLite compiles a statement, it asks the authorizer about each write, also those of triggers and foreign
@@ -215,11 +226,11 @@ class Present:
         try:
             self.rows(f"EXPLAIN {statement}")
         except sqlite3.OperationalError:  # a trigger needs a function that only the node has
-            by_triggers.update(self.names())
+            found.update(Write(name, None, is_triggered=True) for name in self.names())
         finally:
             # Before Python 3.11, None does not remove an authorizer.
             self._connection.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
-        return by_triggers, others
+        return found
 
 
 def _affinity(declared: str) -> type | None:

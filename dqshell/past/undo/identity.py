@@ -1,7 +1,8 @@
 """Tell from the log whether a key still means the same row.
 
 It does if the row has lived without a break: no entry has deleted it, changed its key, or replaced its table. A row
-that comes afterwards is another one, whatever its values are.
+that comes afterwards is another one, unless an undo has put it back (see later.py). If it only has all the same values,
+that leaves a doubt.
 
 The log has only the result of each transaction. If one deletes a row and SQLite gives the id to a new one, that looks
 like an update. So an update leaves a doubt, unless one of these holds:
@@ -22,9 +23,9 @@ from ...render.literals import identifier
 from ..changes import Change, Fields
 from ..clock import time_of
 from .current_schema import CurrentTable, Present, Reference
-from .later import Later, LaterChildren
+from .later import Later, LaterChildren, LaterTable
 from .rows import UndoneRow
-from .terms import key_of, loosely, values_of
+from .terms import key_of, loosely, values_of, without
 
 
 class Break(NamedTuple):
@@ -45,17 +46,22 @@ class Identity:
     def broken(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> Break | None:
         """Tell whether the row has lived from one entry to another. Its values do not count."""
         later = self._later.table(table.name)
-        for entry, change in later.of(row, since, until):
+        steps = later.of(row, since, until)
+        returns = _seeming_returns(later, steps)
+        for entry, change in () if returns else steps:
             if change.after is None:
                 return Break(f"entry {entry} deleted it or changed its key")
             if change.before is None:
                 return Break(f"it is another row with the same key, inserted by entry {entry}")
-        if entry := _first_between(later.new, since, until):
+        if entry := _first_between(sorted(set(later.new) - set(returns)), since, until):
             return Break(f"entry {entry} replaced its table")
         if table.rowid in key_of(table, row):
             moving = [entry for entry, rowid in later.renumbered.items() if rowid <= (row.rowid or 0)]
             if entry := _first_between(moving, since, until):
                 return Break(f"entry {entry} gave other rowids to the rows of its table")
+        if returns:
+            why = f"the log cannot tell whether entry {returns[-1]} put it back, or added another with the same values"
+            return Break(why, is_doubt=True)
         if not table.counts_ids and (entry := _first_between(later.unknown, since, until)):
             return Break(f"the log cannot tell what entry {entry} did to it", is_doubt=True)
         return None
@@ -69,19 +75,32 @@ class Identity:
         """Tell whether a foreign key has meant this row from one entry to another."""
         table = self._present.table(reference.parent)
         assert table
-        if found := self.broken(table, parent, since, until):
+        found = self.broken(table, parent, since, until)
+        if found and not found.is_doubt:
+            return found
+
+        def moves(change: Change) -> bool:
+            return values_of(change.before, reference.to) != values_of(change.after, reference.to)
+
+        later, columns = self._later.table(table.name), ", ".join(reference.to)
+        steps = later.of(parent, since, until)
+        if lasting := later.lasting(steps, moves):
+            return Break(f"entry {lasting[-1][0]} changed its {columns}")
+        if found:
             return found
         if entry := self.last_change(parent, reference.to, since, until):
-            return Break(f"entry {entry} changed its {', '.join(reference.to)}")
-        for entry, change in self._later.table(table.name).of(parent, since, until):
+            return Break(
+                f"the log cannot tell whether entry {entry} gave the same row its {columns} back", is_doubt=True
+            )
+        for entry, change in steps:
             if self.may_replace(table, change) and not self.is_held(table, entry, change):
                 return doubt(entry)
         return None
 
     def last_change(self, row: UndoneRow, columns: tuple[str, ...], since: int, until: int) -> int:
-        """The last entry between two others that has changed these columns of a row; 0 if none has."""
+        """The last entry between two others that has updated these columns of a row; 0 if none has."""
         for entry, change in reversed(self._later.table(row.table).of(row, since, until)):
-            if values_of(change.before, columns) != values_of(change.after, columns):
+            if not _comes_or_goes(change) and values_of(change.before, columns) != values_of(change.after, columns):
                 return entry
         return 0
 
@@ -90,9 +109,9 @@ class Identity:
 
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether an update may have been the end of one row and the beginning of another, to judge by its table."""
-        if table.counts_ids or not may_be_another(table, update.before, update.after):
+        before = without(update.before, self._later.timestamps[table.name].moving)
+        if table.counts_ids or not may_be_another(table, before, update.after):
             return False
-        before = update.before or {}
         return bool(_marks(table, before)) or not self._is_below_another(table, before[table.keys[0]])
 
     def _is_below_another(self, table: CurrentTable, id: Value) -> bool:
@@ -112,6 +131,17 @@ class Identity:
             for reference, keys in self._later.untouched(entry).items()
             if (key := values_of(update.before, reference.to))
         )
+
+
+def _seeming_returns(later: LaterTable, steps: Sequence[tuple[int, Change]]) -> list[int]:
+    """The entries that have inserted a deleted row's key again, if in the end it came back with all its values."""
+    if steps and steps[0][1].before and not later.lasting(steps, _comes_or_goes):
+        return [entry for entry, change in steps if change.before is None]
+    return []
+
+
+def _comes_or_goes(change: Change) -> bool:
+    return change.before is None or change.after is None
 
 
 def _first_between(entries: Iterable[int], since: int, until: int) -> int:

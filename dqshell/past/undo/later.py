@@ -1,21 +1,27 @@
-"""Read what the entries that are not taken back have changed, from the first one that is to the end of the log."""
+"""Read what the entries that are not taken back have changed, from the first one that is to the end of the log.
+
+A change that an earlier undo has taken back is left out, and so is that undo: the row is as if neither had happened.
+"""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Container, Hashable, Iterable
+from bisect import bisect
+from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from ...datadir.packed import PackedFolder
 from ...driver import Value
-from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Key
+from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from ..history import history
 from ..log import Log, LogEvent
 from ..opened import FileNode
 from ..trees import Trees
 from .current_schema import Present, Reference, open_copy
 from .rows import Undone, UndoneRow, identity_of
+from .signature import Signatures
 from .terms import loosely, values_of
+from .timestamps import find_timestamps
 
 _Step = tuple[int, Change]  # with its entry
 _Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
@@ -30,10 +36,38 @@ class LaterTable:
     new: list[int] = field(default_factory=list)  # entries that gave its name to another table
     renumbered: dict[int, int] = field(default_factory=dict)  # for an entry like VACUUM, the first rowid that it moved
     unknown: list[int] = field(default_factory=list)  # entries that may have changed more than the log tells
+    newest: dict[Hashable, _Step] = field(default_factory=dict)  # each row's last change, even if `rows` leaves it out
+    ignored: Container[str] = ()  # the columns that may differ in a row that was put back
 
     def of(self, row: UndoneRow, since: int, until: int) -> list[_Step]:
         """Return the changes of the rows with this row's key, between two entries."""
         return [step for step in self.rows.get(identity_of(row), ()) if since < step[0] < until]
+
+    def is_same(self, first: Fields | None, second: Fields | None) -> bool:
+        """Whether two versions of a row are equal, apart from timestamps and from columns that the first lacks."""
+        if first is None or second is None:
+            return first is second
+        return all(name in self.ignored or name not in first for name in changed_columns(first, second))
+
+    def cancel(self, steps: list[_Step], change: Change, since: int = 0) -> bool:
+        """Remove the newest steps after the entry `since` that a change reverses. Returns whether it reverses any."""
+        for place in reversed(range(len(steps))):
+            entry, earlier = steps[place]
+            if entry < since:
+                break
+            if self.is_same(earlier.before, change.after):
+                del steps[place:]
+                return True
+        return False
+
+    def lasting(self, steps: Sequence[_Step], matters: Callable[[Change], bool]) -> list[_Step]:
+        """Return the steps that matter, without those after which the row has got all its earlier values again."""
+        left: list[_Step] = []
+        for entry, change in steps:
+            may_reverse = matters(change) or (left and matters(left[-1][1]))
+            if not (may_reverse and self.cancel(left, change)):
+                left.append((entry, change))
+        return [step for step in left if matters(step[1])]
 
 
 @dataclass
@@ -47,8 +81,11 @@ class LaterChildren:
 class Later:
     """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
 
-    def __init__(self, log: Log, undone: Undone, present: Present) -> None:
+    def __init__(self, log: Log, undone: Undone, present: Present, signed: Signatures) -> None:
         self.last = log.last
+        self.timestamps = find_timestamps(present)
+        self._signed = signed
+        self._undone_in_order = [0, *undone.entries]
         self._log = log
         self._database = undone.database
         self._present = present
@@ -77,7 +114,7 @@ class Later:
         return names.union(*[(reference.child, reference.parent) for reference in self._present.references])
 
     def _read(self, names: Iterable[str], only: str | None) -> None:
-        tables = {name: LaterTable() for name in names}
+        tables = {name: LaterTable(ignored=self._ignored(name)) for name in names}
         self._tables.update(tables)
         if not self._entries:
             return
@@ -87,12 +124,56 @@ class Later:
                 continue
             for change in step.changes:
                 if change.table in tables:
-                    _note(tables[change.table], entry, change)
+                    self._note(tables[change.table], entry, change)
                 elif not change.table:
                     for table in tables.values():
                         table.unknown.append(entry)
-            if entry in self._schema_changes:
+            if entry in self._schema_changes and entry not in self._signed:
                 _note_renumbering(tables, entry, step.changes)
+
+    def _ignored(self, name: str) -> set[str]:
+        """The moving timestamps of a table, and its generated columns, which may depend on them."""
+        moving, table = self.timestamps[name].moving, self._present.table(name)
+        if not (moving and table):
+            return set()
+        return {column.name for column in self._present.schema.columns(name)} - (table.columns.keys() - moving)
+
+    def _note(self, table: LaterTable, entry: int, change: Change) -> None:
+        if change.change in (UNKNOWN, UNREADABLE):
+            table.unknown.append(entry)
+        elif change.change != SCHEMA:
+            table.newest[identity_of(change)] = entry, change
+            steps = table.rows.setdefault(identity_of(change), [])
+            if not self._cancel(table, steps, entry, change):
+                steps.append((entry, change))
+        elif change.after and change.after["type"] == "table" and (change.before or {}).get("name") != change.table:
+            table.new.append(entry)
+
+    def _cancel(self, table: LaterTable, steps: list[_Step], entry: int, change: Change) -> bool:
+        """If a change certainly puts a row back, remove the steps that it reverses, and return True."""
+        current = self._present.table(change.table)
+        # With AUTOINCREMENT, a new row gets another id, unless the table is new, too.
+        has_own_id = change.before is None and current and current.counts_ids and not table.new
+        if not (has_own_id or entry in self._signed):
+            return False
+        # What an entry that we take back has found must stay visible.
+        since = self._undone_in_order[bisect(self._undone_in_order, entry) - 1]
+        if table.is_same(change.before, change.after):  # only a timestamp, which tells nothing about earlier rows
+            if steps and steps[-1][0] > since and steps[-1][1].before == change.after:
+                steps.pop()
+            return True
+        return table.cancel(steps, change, since)
+
+    def is_unmistakable(self, row: UndoneRow) -> bool:
+        """Whether a later undo, which sees only the values, would know which row ours has put back under this key."""
+        table = self.table(row.table)
+        steps = sorted([*row.changes, *table.of(row, row.entry, self.last + 1)], key=lambda step: step[0])
+        steps = [step for step in steps if not table.is_same(step[1].before, step[1].after)]
+        if row.before is None:
+            return True
+        if any(entry in self._signed for entry, _ in steps):  # it would have left out the step that ours reverses
+            return False
+        return not any(table.is_same(change.before, row.before) for _, change in steps[1:])
 
     def is_undone(self, table: str, key: Key) -> bool:
         """Whether an entry that is taken back has changed the row with this key."""
@@ -119,18 +200,9 @@ class Later:
         return self._untouched.get(entry, {})
 
 
-def _note(table: LaterTable, entry: int, change: Change) -> None:
-    if change.change in (UNKNOWN, UNREADABLE):
-        table.unknown.append(entry)
-    elif change.change != SCHEMA:
-        table.rows.setdefault(identity_of(change), []).append((entry, change))
-    elif change.after and change.after["type"] == "table" and (change.before or {}).get("name") != change.table:
-        table.new.append(entry)
-
-
 def _children_by_key(table: LaterTable, columns: tuple[str, ...]) -> dict[_Values, LaterChildren]:
     found: dict[_Values, LaterChildren] = {}
-    for steps in table.rows.values():
+    for steps in filter(None, table.rows.values()):
         for entry, change in steps:
             for key in filter(None, [values_of(change.before, columns), values_of(change.after, columns)]):
                 children = found.setdefault(loosely(key), LaterChildren())

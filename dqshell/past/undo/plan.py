@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Collection, Container, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from itertools import chain
 
 from ...render.literals import expression, identifier
@@ -11,8 +11,11 @@ from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaObject
 from .current_schema import CurrentTable, Present
 from .identity import Identity
+from .later import Later
 from .order import order_rows, order_tables
-from .rows import Undone, UndoneRow
+from .rows import Undone, UndoneRow, identity_of
+from .terms import key_of
+from .timestamps import Timestamps
 
 # FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
 _SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
@@ -36,6 +39,8 @@ class UndoPlan:
     undone: Undone
     log_end: int  # the last entry that is known
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
+    timestamps: Mapping[str, Timestamps]  # for any table
+    is_signed: bool = False  # whether later undos may rely on this one (see signature.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be taken back, and why
     first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
     last: list[str] = field(default_factory=list)  # and after them
@@ -48,12 +53,13 @@ class UndoPlan:
     kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
 
 
-def make_plan(undone: Undone, present: Present, identity: Identity, *, partial: bool) -> UndoPlan:
+def make_plan(undone: Undone, present: Present, later: Later, identity: Identity, *, partial: bool) -> UndoPlan:
     """Make the plan, and change the schema of `present` as it will."""
-    plan = UndoPlan(undone, identity.end - 1, present.schema.objects("table", "trigger"))
+    plan = UndoPlan(undone, identity.end - 1, present.schema.objects("table", "trigger"), later.timestamps)
     rows: dict[str, list[UndoneRow]] = {}
+    is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
     for row in undone.rows:
-        rows.setdefault(row.table, []).append(row)
+        rows.setdefault(row.table, []).append(_with_current_timestamps(row, later, is_only_time))
     _plan_schema(plan, present, rows, partial)
     tables, virtual = _classify_tables(plan, present, rows)
     logs = _plan_logs(plan, present, identity, tables, rows)
@@ -75,7 +81,33 @@ def make_plan(undone: Undone, present: Present, identity: Identity, *, partial: 
     # Where rows come back, one that a trigger adds may double one of them.
     restored = {name for name in tables if any(row.before for row in rows[name])}
     plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
+    plan.is_signed = all(_may_sign(table, row, later, partial) for table in tables.values() for row in rows[table.name])
     return plan
+
+
+def _with_current_timestamps(row: UndoneRow, later: Later, is_only_time: bool) -> UndoneRow:
+    """Expect a row with the timestamps that it has at the end of the log, if nothing else in it differs.
+
+    `is_only_time`: the transactions have changed nothing but timestamps.
+    """
+    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]
+    if not (moving and row.after):
+        return row
+    table = later.table(row.table)
+    entry, newest = table.newest.get(identity_of(row), row.changes[-1])
+    if entry <= last or not newest.after or not table.is_same(row.after, newest.after):
+        return row
+    after = {name: newest.after.get(name, value) for name, value in row.after.items()}
+    is_set_since = bool(table.of(row, last, later.last + 1))  # and not only by undos
+    if is_set_since and is_only_time:  # to keep the later time would undo nothing
+        return row
+    kept = tuple(name for name in moving if is_set_since and after.get(name) != row.after.get(name))
+    return replace(row, after=after, kept=kept)
+
+
+def _may_sign(table: CurrentTable, row: UndoneRow, later: Later, partial: bool) -> bool:
+    may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
+    return not may_get_another_rowid and later.is_unmistakable(row)
 
 
 def _plan_logs(

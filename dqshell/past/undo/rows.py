@@ -32,6 +32,7 @@ class UndoneRow:
     conflict: str = ""  # why it cannot be taken back, if the log already shows that
     is_replaced: bool = False  # whether it was deleted, and another row got its key
     changes: list[tuple[int, Change]] = field(default_factory=list)  # by these transactions, each with its entry
+    kept: tuple[str, ...] = ()  # timestamps that a later entry has set, and that therefore are not set back
 
     @property
     def changed(self) -> list[str]:
@@ -39,7 +40,12 @@ class UndoneRow:
         before = self.before or {}
         if not self.after:
             return list(before)
-        return [column for column in changed_columns(before, self.after) if column in before]
+        return [
+            column for column in changed_columns(before, self.after) if column in before and column not in self.kept
+        ]
+
+    def changes_only(self, columns: Sequence[str]) -> bool:
+        return bool(self.before and self.after) and set(self.changed) <= set(columns)
 
 
 @dataclass

@@ -4,7 +4,9 @@ The script keeps its findings in temporary tables:
 
     undo_stays    what cannot be taken back, found before anything is changed
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to
+    undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to,
+                  and in all that a partial undo changes. Each moving timestamp has versions of its own.
+    undo_stamped  the timestamps that do not have their old values in the end
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
 trigger rolls back earlier, these tables are gone, and all statements that change rows fail, because they mention one.
@@ -12,25 +14,32 @@ trigger rolls back earlier, these tables are gone, and all statements that chang
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from itertools import product
 
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
 from ...sqltext.quoting import fold
 from .checks import Checks
 from .current_schema import CurrentTable, Present
+from .findings import THE_SCHEMA, make_finding, record, with_reason
 from .parents import Check
 from .plan import TablePlan, UndoPlan
+from .result import ResultCheck
 from .rows import UndoneRow
-from .terms import exists, has_key, has_values, is_back, joined, key_of, label, label_in_trigger
+from .signature import signature
+from .terms import (
+    equals,
+    exists,
+    has_key,
+    is_back,
+    is_row,
+    key_of,
+    label,
+    without,
+)
 
-_SCHEMA = "'the schema'"
-_FAILED = "nothing was undone: see the list above; history --undo with --partial undoes what it can"
-_STALE = "nothing was undone: the tables or triggers differ from those in the data directory"
-_IN_DOUBT = "WHERE column3; -- in doubt"  # the manual tells users to look for this comment
-_STATEMENT_SIZE = 1 << 14  # characters of checks that one statement gets
-# For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
-_EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
+IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
 
 class UndoScript:
@@ -44,6 +53,7 @@ class UndoScript:
         self._doubts: list[str] = []  # findings that only say that the log cannot tell
         self._watched = {table.name for table in plan.watched}
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
+        self._result = ResultCheck(plan, partial=partial)
 
     def lines(self) -> Iterator[str]:
         plan = self._plan
@@ -61,30 +71,41 @@ class UndoScript:
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
         yield "-- 1. Check that the rows have not changed since."
         yield from self._check_schema()
-        yield from _record("undo_stays", self._check_rows())
+        yield from self._sign()
+        yield from record("undo_stays", self._check_rows())
         if self._doubts:
             yield "-- If you know that a row is still the same one, remove its line here."
         for finding in self._doubts:
-            yield f"INSERT OR IGNORE INTO undo_stays SELECT column1, column2 FROM (VALUES {finding}) {_IN_DOUBT}"
+            query = f"SELECT column1, column2 FROM (VALUES {finding}) WHERE column3"
+            yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
         yield from self._hold_dependents()
         yield from map(_with_semicolon, plan.first)
-        yield from self._watch_tables()
+        yield from self._result.watch_tables()
         yield "-- 2. Change them."
         for table_plan in plan.changed:
             yield from self._change_rows(table_plan)
+        for table_plan in plan.changed:
+            yield from self._reset_timestamps(table_plan)
         yield from map(_with_semicolon, plan.last)
         yield "-- 3. Check that they have their old values, and that no other rows have changed."
-        yield from _record("undo_differs", self._check_result())
-        yield from self._check_others()
+        yield from self._result.check()
         yield "-- 4. List the conflicts, and commit or roll back."
-        yield from self._verdict()
+        yield from self._result.verdict()
         yield "COMMIT;"
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be taken back if the condition holds."""
         if self._partial:
-            return _finding(subject, f" stays as it is: {why}", condition)
-        return _finding(subject, f": {why}", condition)
+            return make_finding(subject, f" stays as it is: {why}", condition)
+        return make_finding(subject, f": {why}", condition)
+
+    def _sign(self) -> Iterator[str]:
+        """Sign before any trigger can roll back, so that it never happens outside the transaction."""
+        if self._plan.is_signed:
+            [[known]] = self._present.rows("PRAGMA application_id")
+            differs = f"(SELECT * FROM pragma_application_id) != {known}"
+            yield from record("undo_stays", [with_reason(THE_SCHEMA, "its application id has changed", differs)])
+            yield signature(known)
 
     def _check_schema(self) -> Iterator[str]:
         """Check that the tables, triggers and foreign keys are those for which the plan was made."""
@@ -111,7 +132,7 @@ class UndoScript:
         # No two objects have the same SQL, so these two counts show that the sets are equal.
         are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
         differs = f"NOT (SELECT {are_same} FROM {objects})"
-        yield f"INSERT INTO undo_stays SELECT {_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
+        yield f"INSERT INTO undo_stays SELECT {THE_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
 
     def _check_rows(self) -> Iterator[str]:
         """Yield the findings that keep rows from being taken back. They are tested before anything is changed."""
@@ -124,7 +145,7 @@ class UndoScript:
                     finding = self._stays(label(table_plan.table, row), check.why, check.condition)
                     yield from self._unless_in_doubt(check, finding)
         for name, check in self._checks.of_others():
-            yield from self._unless_in_doubt(check, _differs(name, check.why, check.condition))
+            yield from self._unless_in_doubt(check, with_reason(name, check.why, check.condition))
         for table_plan in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
             yield self._stays(expression(table_plan.table.name), "rows were added to the new table since", has_more)
@@ -146,27 +167,6 @@ class UndoScript:
                 "UNION SELECT needs.what, needs.other FROM needs JOIN held ON needs.other = held.what) "
                 "SELECT what, ' stays as it is: it depends on ' || other FROM held WHERE other NOT NULL;"
             )
-
-    def _watch_tables(self) -> Iterator[str]:
-        """Create the triggers that note in undo_written each row that comes or goes in a watched table."""
-        if not self._watched:
-            return
-        yield "CREATE TEMP TABLE undo_written(name, what, version, count);"
-        for number, table in enumerate(self._plan.watched):
-            name = expression(table.name)
-            for event, sides in _EVENTS.items():
-                rows = [
-                    f"({name}, {label_in_trigger(table, side)}, {_row_as_text(table, side)}, {count})"
-                    for side, count in sides
-                ]
-                trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
-                yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
-            if self._is_counted(table):
-                yield f"INSERT INTO undo_written SELECT {name}, NULL, NULL, count(*) FROM {identifier(table.name)};"
-
-    def _is_counted(self, table: CurrentTable) -> bool:
-        """Whether REPLACE may delete a row of this table unnoticed, because it runs no triggers for that."""
-        return bool(table.uniques) or table.name in self._plan.growing
 
     def _change_rows(self, plan: TablePlan) -> Iterator[str]:
         table = plan.table
@@ -232,131 +232,31 @@ class UndoScript:
         changed = ", ".join(f"{identifier(column)} = {value}" for column, value in values.items())
         yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {condition};"
 
+    def _reset_timestamps(self, plan: TablePlan) -> Iterator[str]:
+        """Set back the timestamps that triggers have just overwritten, if that does not fire them again."""
+        table = plan.table
+        moving, resettable, _ = self._plan.timestamps[table.name]
+        if table.name not in self._watched:
+            return
+        for column, row in product(resettable, plan.rows):
+            if row.before and column in row.before:
+                old = row.after[column] if row.after and column in row.kept else row.before[column]
+                found = is_row(table, row, without(row.before, moving + resettable))
+                where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
+                update = f"UPDATE{self._conflict_policy(table)} {identifier(table.name)}"
+                yield f"{update} SET {identifier(column)} = {expression(old)} WHERE {where};"
+
     def _may_change(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that the checks allow a row to be changed."""
         if self._partial:
             return f"NOT EXISTS (SELECT 1 FROM undo_stays WHERE what = {label(table, row)})"
         return "NOT EXISTS (SELECT 1 FROM undo_stays)"
 
-    def _check_result(self) -> Iterator[str]:
-        """Yield the findings that tell, after the changes, what is not as it was before the transactions."""
-        plan = self._plan
-        for table_plan in plan.changed:
-            table = table_plan.table
-            why = "a trigger, a constraint or a column's type keeps it from getting its old values"
-            for row in table_plan.rows:
-                back = is_back(table, row)
-                if self._partial and row.after is None:  # it may have got another rowid
-                    back = exists(table.name, has_values(table, row.before or {}))
-                yield _differs(label(table, row), why, f"NOT ({back})")
-        for table_plan in plan.shadows:
-            for row in table_plan.rows:
-                why = "the triggers of the virtual table do not undo it"
-                yield _differs(label(table_plan.table, row), why, f"NOT ({is_back(table_plan.table, row)})")
-        for sql in plan.last:
-            missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
-            yield _differs(expression(" ".join(sql.split())), "it failed", missing)
-        for table in plan.watched:
-            if self._is_counted(table):
-                yield _differs(expression(table.name), "a trigger replaces one of its rows", _lost_rows(table))
-
-    def _check_others(self) -> Iterator[str]:
-        """Find the rows that have changed, and were not to."""
-        if not self._watched:
-            return
-        yield (
-            "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
-            f"FROM ({self._other_rows()}) WHERE net < 0 OR name NOT IN ({self._growing()});"
-        )
-
-    def _other_rows(self) -> str:
-        """The query for the versions of rows that have come (`net` > 0) or gone, and are not taken back."""
-        watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._watched]
-        ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
-        return (
-            f"SELECT name, what, sum(count) net FROM undo_written WHERE version NOT NULL "
-            f"AND what NOT IN ({', '.join(ours)}) GROUP BY name, what, version HAVING net != 0"
-        )
-
-    def _growing(self) -> str:
-        return ", ".join(map(expression, sorted(self._plan.growing & self._watched)))
-
-    def _notices(self) -> Iterator[str]:
-        """Name the tables that have more rows than before the transactions, because triggers keep a log in them."""
-        for name in self._plan.kept_logs:
-            notice = f"notice: the new rows of {identifier(name)} stay: a trigger forbids deleting them"
-            yield f"SELECT {expression(notice)} FROM (SELECT count(*) FROM undo_stays);"  # fails after a rollback
-        if self._growing():
-            rows = "count(*) || iif(count(*) = 1, ' row', ' rows')"
-            yield (
-                f"SELECT 'notice: triggers have added ' || {rows} || ' to ' || name "
-                f"FROM ({self._other_rows()}) WHERE net > 0 AND name IN ({self._growing()}) GROUP BY name;"
-            )
-
-    def _verdict(self) -> Iterator[str]:
-        """List all findings, roll back if they forbid the undo, and drop the temporary objects."""
-        # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
-        only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
-        yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
-        yield "SELECT what || why FROM undo_stays ORDER BY rowid;"
-        # RAISE is allowed only in a trigger. The DELETE runs it for each finding.
-        body = f"SELECT RAISE(ROLLBACK, '{_STALE}') WHERE old.what = {_SCHEMA};"
-        if not self._partial:
-            body += f" SELECT RAISE(ROLLBACK, '{_FAILED}');"
-        yield f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {body} END;"
-        yield "DELETE FROM undo_stays WHERE why NOT NULL;"
-        yield from self._notices()
-        for number in range(len(self._plan.watched)):
-            yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
-        yield "DROP TABLE temp.undo_stays;"
-        yield "DROP TABLE temp.undo_differs;"
-        if self._watched:
-            yield "DROP TABLE temp.undo_written;"
-
 
 def _old_values(table: CurrentTable, row: UndoneRow) -> dict[str, str]:
     """The SQL for the value that each column gets back."""
     before = row.before or {}
     return {column: expression(before[column]) for column in row.changed if column in table.columns}
-
-
-def _lost_rows(table: CurrentTable) -> str:
-    """The condition that a watched table has another number of rows than our triggers have counted.
-
-    `_watch_tables` has noted the number at the beginning, in a row without a version.
-    """
-    expected = f"SELECT total(count) FROM undo_written WHERE name = {expression(table.name)}"
-    return f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
-
-
-def _finding(subject: str, text: str, condition: str) -> str:
-    """Return a row for `_record`. `subject` and `condition` are SQL, and `text` follows the subject in the list."""
-    return f"({subject}, {expression(text)}, {condition})"
-
-
-def _differs(subject: str, why: str, condition: str) -> str:
-    return _finding(subject, f": {why}", condition)
-
-
-def _record(table: str, findings: Iterable[str]) -> Iterator[str]:
-    """Yield the lines that put the findings whose condition holds into a table, many with each statement."""
-    groups: list[list[str]] = []
-    size = _STATEMENT_SIZE
-    for finding in findings:
-        if size >= _STATEMENT_SIZE:
-            groups.append([])
-            size = 0
-        groups[-1].append(finding)
-        size += len(finding)
-    for *leading, last in groups:
-        yield f"INSERT OR IGNORE INTO {table} SELECT column1, column2 FROM (VALUES"
-        yield from [f"  {finding}," for finding in leading]
-        yield f"  {last}) WHERE column3;"
-
-
-def _row_as_text(table: CurrentTable, side: str) -> str:
-    """All values of a row in a trigger, as one text."""
-    return joined(" || ',' || ", [f"quote({side}.{identifier(column)})" for column in table.columns])
 
 
 def _with_semicolon(sql: str) -> str:

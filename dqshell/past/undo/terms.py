@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
 from ...driver import Value
 from ...render.literals import expression, identifier
@@ -91,11 +91,15 @@ def is_as_left(table: CurrentTable, row: UndoneRow) -> str:
     return " AND ".join(conditions)
 
 
-def is_back(table: CurrentTable, row: UndoneRow) -> str:
+def is_back(table: CurrentTable, row: UndoneRow, apart_from: Container[str] = ()) -> str:
     """The condition that a row is as it was before the transactions."""
     if row.before is None:
         return f"NOT {exists(table.name, has_key(table, row))}"
-    return exists(table.name, is_row(table, row, row.before))
+    return exists(table.name, is_row(table, row, without(row.before, apart_from)))
+
+
+def without(fields: Fields | None, columns: Container[str]) -> Fields:
+    return {name: value for name, value in (fields or {}).items() if name not in columns}
 
 
 def label(table: CurrentTable, row: UndoneRow) -> str:

@@ -1,0 +1,56 @@
+"""Read what the SET clause of a statement assigns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from .quoting import folded_name
+from .tokens import Token, read_tokens
+
+_ENDS_SET = frozenset("FROM WHERE RETURNING ORDER LIMIT ON".split())
+_NOW = frozenset("""CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME 'NOW' "NOW" 'SUBSEC' 'SUBSECOND'""".split())
+# SQLite takes a name in double quotes for a text if no column has it.
+_NO_COLUMNS = frozenset('AS SELECT CASE WHEN THEN ELSE END IS NOT NULL AND OR OLD NEW "LOCALTIME" "UTC"'.split())
+_TIME_FUNCTIONS = frozenset("DATE TIME DATETIME JULIANDAY UNIXEPOCH STRFTIME".split())
+
+
+def assignments(sql: str) -> Iterator[tuple[str, bool]]:
+    """Yield the folded name of each column that an UPDATE or an upsert sets, and whether it gets the current time."""
+    parts: list[list[Token]] = []
+    is_inside = False
+    for token in read_tokens(sql):
+        word = "" if token.depth else token.upper()
+        if word == "SET" or (is_inside and word == ","):
+            is_inside = True
+            parts.append([])
+        elif word in _ENDS_SET:
+            is_inside = False
+        elif is_inside:
+            parts[-1].append(token)
+    for part in parts:
+        words = [token.upper() for token in part]
+        equals = words.index("=")
+        for name in part[:equals]:
+            if name not in ("(", ",", ")"):
+                yield folded_name(name), _is_current_time(words[equals + 1 :], folded_name(name))
+
+
+def _is_current_time(words: Sequence[str], column: str) -> bool:
+    """Whether an expression, in capitals, reads the clock and no other column than this one."""
+    calls_time = not _TIME_FUNCTIONS.isdisjoint(words)
+    reads_clock = False
+    for place, word in enumerate(words):
+        following = words[place + 1 : place + 4]
+        if word in _NOW:
+            reads_clock |= calls_time or word.startswith("CURRENT")
+        elif following[:1] == ["("]:
+            # Without a time among their arguments, these functions take the current one.
+            end = 2 if word == "STRFTIME" else 1
+            reads_clock |= word in _TIME_FUNCTIONS and following[end : end + 1] == [")"]
+        elif not (_is_no_column(word) or folded_name(word) == column or words[place - 1] == "AS"):  # a type follows AS
+            return False
+    return reads_clock
+
+
+def _is_no_column(word: str) -> bool:
+    return word[0] in "'0123456789.,()+-*/%|<>=!;" or word in _NO_COLUMNS or word.startswith('"%')
