@@ -85,6 +85,10 @@ DIFFERENCES = [
         sometimes=True,
     ),
     Difference(
+        "An undo with --partial that restored nothing exited with 0.",
+        {"ec9dea1": "test_an_undo_through_the_pipe_is_whole_or_nothing"},
+    ),
+    Difference(
         "A backup that had a text with a NUL could not be restored.",
         {"45629e6": "test_a_file_with_a_nul_in_a_text_is_refused_whole"},
     ),
