@@ -233,6 +233,8 @@ def is_right(result: dict[tuple[str, Any], dict[str, Any]], wanted: State | None
 
 def touches_a_stranger(result: dict[tuple[str, Any], dict[str, Any]], states: list[State], entries: list[int]) -> bool:
     """Whether a partial undo has changed a row that the entries have not, or has given a grant to another user."""
+    if is_right(result, expected(states, entries)):  # even if a user who is back looks like his successor
+        return False
     now = states[-1]
     steps = [(states[entry - 1], states[entry]) for entry in entries]
     ours = {row.identity for old, new in steps for key, row in new.items() if repr(old.get(key)) != repr(row)}

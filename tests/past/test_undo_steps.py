@@ -53,6 +53,11 @@ def test_an_older_row_that_was_put_back_does_not_get_the_children_of_its_double(
     assert history.undo(4) == in_doubt("users 2")
 
 
+def test_a_row_that_an_undo_has_exchanged_for_its_successor_does_not_get_its_children(tmp_path):
+    history = History(tmp_path, (*users(), DEMOTE), (BOB, EVE, GUEST), GUEST.replace("guest", "admin"))
+    assert [history.undo(entry).verdict for entry in (3, 2, 4)] == ["undone", "undone", "in doubt"]
+
+
 def test_a_double_that_was_undone_and_redone_is_still_in_doubt(tmp_path):
     history = History(tmp_path, users(), REVOKE, BOB, BOB_AGAIN)
     assert [history.undo(entry).verdict for entry in (4, 5, 2)] == ["undone", "undone", "in doubt"]

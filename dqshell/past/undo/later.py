@@ -186,6 +186,8 @@ class Later:
 
     def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
         """The values of the foreign keys at this entry, in those tables of which it has written no page."""
+        if entry in self._signed:  # they prove nothing: an undo exchanges a row for its predecessor with an UPDATE
+            return {}
         if entry not in self._untouched and len(self._untouched) < _MOST_REBUILT:
             [frames] = [event.frames for event in self._log.events if event.index == entry]
             assert frames
