@@ -24,7 +24,7 @@ from tests.kube.table import encode, key_of, thing
 WITHOUT_RESULT = {"kube", "plan", "sandbox"}  # they lead to other commands, or to a prompt
 BARE_OBJECT = {"describe", "archive", "kube top"}  # as they were released
 CHANGE = ["changed", "dry_run", "steps", "before", "after"]
-NOT_YET = ("backup", "restore", "dump", "kube")
+NOT_YET = ("backup", "restore", "dump")
 
 # These run in turn on one cluster. A line with "+" changes something, and has a dry run first if it can. One with "="
 # is also repeated, and then finds nothing to do. {1} to {3} are the voters, and {4} is a spare.
@@ -45,6 +45,11 @@ TOUR = """
   kube top --database k8s
   kube get secrets -A --database k8s
   kube history --database k8s
+  kube export manifests --database k8s
++ kube delete configmap a -n shop --database k8s
++ kube undelete configmap a -n shop --database k8s
++ kube delete configmap a -n shop --database k8s
++ kube restore k8s.db --database k8s
 = weight {4} 7
 = assign {4} standby
 + remove {4}
@@ -98,6 +103,7 @@ def fill(cluster: Sandbox) -> None:
         table = Running(session)
         for found in (thing("Namespace", "shop"), thing("ConfigMap", "shop/a")):
             table.write(key_of(found), encode(found))
+    assert within("-s", cluster.addresses[0], "backup", "k8s", "k8s.db").code == 0
 
 
 def rows_of(cluster: Sandbox, *words: str) -> list[dict[str, Any]]:

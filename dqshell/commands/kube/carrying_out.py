@@ -20,6 +20,7 @@ from ...sql.executor import check_reads
 from ...system.interrupts import sleep
 from ...wording import counted, listed
 from ..framework.call import Call
+from ..framework.result import Result
 from . import options
 
 _SHOWN = 40  # lines of a plan on a terminal; --dry-run shows all
@@ -34,20 +35,27 @@ _PHRASES = {
 }
 
 
-def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> ExitCode:
+def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Result:
     """Carry out the steps that `make_draft` chooses. It may be called twice. Raises Error."""
     console = call.console
     is_dry = call.values["dry_run"]
     plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
     console.progress("")
     check_reads(kine.session, console)
-    _show(console, plan, is_dry)
-    if not plan.steps:
-        console.line("nothing to do")
+    _show(call, plan, is_dry)
+    steps = list(plan.steps)
+    if not steps:
+        call.tell("nothing to do")
     elif not is_dry:
         console.confirm(_question(plan))
-        plan = _write(console, kine, plan, make_draft)
-    return ExitCode.FAILED if plan.is_partial else ExitCode.OK
+        written = Written()
+        plan = _write(call, kine, plan, make_draft, written)
+        steps = [one.step for one in written.done]
+    # The states list which of the affected objects exist.
+    before = {"objects": sorted({str(step.key) for step in steps if step.action is not Action.CREATE})}
+    after = {"objects": sorted({str(step.key) for step in steps if step.action is not Action.DELETE})}
+    result = Result.change(steps=_in_words(steps), dry_run=is_dry, before=before, after=after)
+    return result.with_exit_code(ExitCode.FAILED if plan.is_partial else ExitCode.OK)
 
 
 def _actions(step: Step) -> tuple[Action, ...]:
@@ -68,24 +76,29 @@ def _tally(steps: Iterable[Step], is_done: bool) -> str:
     return ", ".join(parts)
 
 
-def _show_steps(console: Console, plan: plans.WritePlan, is_dry: bool) -> None:
-    lines = [_PHRASES[action][0].format(step.key) for step in plan.steps for action in _actions(step)]
-    if console.is_for_a_person and not is_dry and len(lines) > _SHOWN:
+def _in_words(steps: Iterable[Step]) -> list[str]:
+    return [_PHRASES[action][0].format(step.key) for step in steps for action in _actions(step)]
+
+
+def _show_steps(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
+    lines = _in_words(plan.steps)
+    if call.console.is_for_a_person and not is_dry and len(lines) > _SHOWN:
         lines[_SHOWN:] = [f"and {len(lines) - _SHOWN:,} more, which --dry-run shows"]
     for line in lines:
-        console.line(line)
+        call.tell(line)
 
 
-def _show(console: Console, plan: plans.WritePlan, is_dry: bool) -> None:
-    _show_steps(console, plan, is_dry)
+def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
+    console = call.console
+    _show_steps(call, plan, is_dry)
     for warning in plan.warnings:
         options.warn(console, warning)
     for volume in plan.erased:
         options.warn(console, f"Kubernetes may erase the data of the volume {volume}")
     if any(step.action is Action.RETAIN for step in plan.steps):
-        console.line("Retain keeps Kubernetes from erasing the data of a volume without a claim.")
+        call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.")
     if plan.steps:
-        console.line("This bypasses Kubernetes' admission, validation and finalizers.")
+        call.tell("This bypasses Kubernetes' admission, validation and finalizers.")
 
 
 def _question(plan: plans.WritePlan) -> str:
@@ -95,29 +108,38 @@ def _question(plan: plans.WritePlan) -> str:
     return question[0].upper() + question[1:]
 
 
-def _write(console: Console, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft]) -> plans.WritePlan:
+def _write(
+    call: Call, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft], written: Written
+) -> plans.WritePlan:
     """Write the plan, and report on it. Returns the last plan that was written. Raises Error."""
-    written, retained = Written(), {volume.key: volume for volume in plan.retained}
+    console = call.console
+    retained = {volume.key: volume for volume in plan.retained}
     owners_are_set = False
     try:
         write(kine, plan.groups, written, console.progress)
         if plan.races_a_deletion and written.done:
-            plan = _remainder(console, plan, make_draft, written)
+            plan = _remainder(call, plan, make_draft, written)
             retained |= {volume.key: volume for volume in plan.retained}
             write(kine, plan.groups, written, console.progress)
         _set_owners(console, kine, written)
         owners_are_set = True
         console.detail(f"the longest write took {written.longest * 1000:.0f} ms")
-        undone = _report(console, kine, written, list(retained.values())) if written.done else []
+        undone = _report(call, kine, written, list(retained.values())) if written.done else []
     except Error as error:
         if not owners_are_set and written.without_owners:
             _warn_of_missing_owners(console, written.without_owners)
         if changed := {retained[one.step.key] for one in written.done if one.step.key in retained}:
-            for line in _advice_after(error, kine, sorted(changed)):
-                console.line(line)
+            _advise(call, _advice_after(error, kine, sorted(changed)))
         raise
     _check_complete(written, undone)
     return plan
+
+
+def _advise(call: Call, lines: Iterable[str]) -> None:
+    """The advice is about the data of volumes, so neither -f nor -q may hide it."""
+    show = call.console.caveat if call.has_format else call.console.line
+    for line in lines:
+        show(line)
 
 
 def _advice_after(error: Error, kine: Kine, volumes: list[Retained]) -> list[str]:
@@ -146,12 +168,13 @@ def _after_the_controllers(console: Console, written: Written, purpose: str) -> 
 
 
 def _remainder(
-    console: Console, first: plans.WritePlan, make_draft: Callable[[], Draft], written: Written
+    call: Call, first: plans.WritePlan, make_draft: Callable[[], Draft], written: Written
 ) -> plans.WritePlan:
     """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
+    console = call.console
     with _after_the_controllers(console, written, "bringing back what was deleted in the meantime"):
         plan = plans.remainder(first, make_draft())
-    _show_steps(console, plan, is_dry=False)
+    _show_steps(call, plan, is_dry=False)
     for warning in plan.warnings:
         if warning not in first.warnings:
             options.warn(console, warning)
@@ -173,17 +196,17 @@ def _warn_of_missing_owners(console: Console, steps: Iterable[Step]) -> None:
     options.warn(console, f"{_keys(steps)} came back without ownerReferences, and may still lack them")
 
 
-def _report(console: Console, kine: Kine, written: Written, retained: list[Retained]) -> list[str]:
+def _report(call: Call, kine: Kine, written: Written, retained: list[Retained]) -> list[str]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
+    console = call.console
     with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
         look = second_look.second_look(kine, written.done)
         advice = policy_advice(kine, retained) if retained else []
     if look.standing:
-        console.line(_tally(look.standing, is_done=True))
+        call.tell(_tally(look.standing, is_done=True))
     for remark in look.remarks:
         options.warn(console, remark)
-    for line in advice:
-        console.line(line)
+    _advise(call, advice)
     return look.undone
 
 

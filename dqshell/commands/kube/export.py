@@ -17,27 +17,30 @@ from ...kube.etcd import Etcd
 from ...kube.resources import DEFINITIONS, NAMESPACES, SERVICES
 from ...kube.sources import Source
 from ...output.console import Console
-from ...output.steps import show_steps
+from ...output.steps import step_lines
 from ...system.shell_command import shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
-from ..framework.options import connection_options
-from ..framework.parsing import Command, Kind
+from ..framework.options import NO_KEY_FROM_STDIN, show_options
+from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
+from ..framework.result import Result
 from . import options
+
+_PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
 
 
 @click.command(cls=Command)
-@click.argument("dir", type=Kind("DIR"), required=False)
+@click.argument("dir", type=DIRECTORY, required=False)
 @options.namespace_option
 @options.all_namespaces_option
 @click.option("--etcd", type=Kind("URL"), help="in place of DIR: copy all keys into this empty etcd")
-@click.option("--etcd-ca", type=Kind("FILE"), help="the CA certificate that signed etcd's")
-@click.option("--etcd-cert", type=Kind("FILE"), help="the client certificate for etcd")
-@click.option("--etcd-key", type=Kind("FILE"), help="the key of the client certificate")
+@click.option("--etcd-ca", type=_PEM_FILE, help="the CA certificate that signed etcd's")
+@click.option("--etcd-cert", type=_PEM_FILE, help="the client certificate for etcd")
+@click.option("--etcd-key", type=_PEM_FILE, help="the key of the client certificate")
 @options.database_option
 @options.directory_option
 @options.at_option
-@connection_options
+@show_options
 def export(
     call: Call,
     dir: str | None = None,
@@ -46,7 +49,7 @@ def export(
     etcd_ca: str | None,
     etcd_cert: str | None,
     etcd_key: str | None,
-) -> ExitCode:
+) -> Result:
     """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd.
 
     Afterwards, it prints the steps that remain for you to do. The manifests include Secrets, so only the files' owner
@@ -67,19 +70,24 @@ def export(
         raise InterfaceError("name a directory, or use --etcd")
     if dir is not None:
         with options.chosen_source(call) as source:
-            is_whole = _to_manifests(call.console, source, dir, namespace)
+            result = _to_manifests(call.console, source, dir, namespace)
     else:
         if namespace is not None:
             raise InterfaceError("--etcd copies all keys, so it takes no namespace")
         with closing(Etcd(etcd or "", etcd_ca, etcd_cert, etcd_key)) as target, options.chosen_source(call) as source:
-            is_whole = _to_etcd(call.console, source, target)
-    if not is_whole or source.is_damaged:
-        return ExitCode.FAILED
-    return ExitCode.OK
+            result = _to_etcd(call.console, source, target)
+    return result
 
 
-def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> bool:
-    """Write the manifests, and say how to apply them. Returns whether every object was exported whole."""
+def _result(done: str, to: str, count: int, next_steps: list[str], is_complete: bool) -> Result:
+    result = Result.record(
+        *step_lines(done, next_steps), to=to, exported=count, complete=is_complete, next_steps=next_steps
+    )
+    return result.with_exit_code(ExitCode.OK if is_complete else ExitCode.FAILED)
+
+
+def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> Result:
+    """Write the manifests, and say how to apply them."""
     catalog = ObjectCatalog(source.kine)
     part = None
     if namespace is not None:
@@ -109,8 +117,8 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
         definitions = os.path.join(path, manifests.DEFINITIONS_FILE)
         wait = shell_command("kubectl", "wait", "--for=condition=Established", "-f", definitions)
         steps[:0] = [shell_command(*apply, definitions), wait]
-    show_steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
-    return not exported.problems
+    done = f"{path} has {counted(exported.written, 'object')}"
+    return _result(done, path, exported.written, steps, not (exported.problems or source.is_damaged))
 
 
 def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.Exported) -> None:
@@ -128,8 +136,8 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
         options.warn(console, f"{key} refers to {name}, which is in another namespace and not included")
 
 
-def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:
-    """Copy all keys, and say how to start Kubernetes on them. Returns True, because an incomplete copy is an error."""
+def _to_etcd(console: Console, source: Source, etcd: Etcd) -> Result:
+    """Copy all keys, and say how to start Kubernetes on them. An incomplete copy is an error."""
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)
     if source.is_running and (written := source.kine.revision() - revision):
@@ -143,5 +151,4 @@ def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:
         bump = f"--bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"
-    show_steps(console, done, steps)
-    return True
+    return _result(done, etcd.url, copied.keys, steps, not source.is_damaged)

@@ -15,15 +15,16 @@ from ...kube.sources import Past, Source, open_source
 from ...output.console import Console
 from ...sql.executor import check_reads
 from ..framework.call import Call
-from ..framework.parsing import Kind
+from ..framework.parsing import Kind, PathKind
 
 DATABASE = "k8s"
+SOURCE = PathKind("FILE", "it is not read from start to end, as a pipe must be")
 
 database_option = click.option(
     "--database", type=Kind("DATABASE"), help=f"Kubernetes' database  [default: the configured one, or {DATABASE}]"
 )
 directory_option = click.option(
-    "--directory", type=Kind("FILE"), help="read a node's data directory, an archive or a backup, not a running cluster"
+    "--directory", type=SOURCE, help="read a node's data directory, an archive or a backup, not a running cluster"
 )
 at_option = click.option(
     "--at",

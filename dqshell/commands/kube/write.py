@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import click
 
 from ...copies import backup
-from ...errors import ExitCode, InterfaceError, ProgrammingError
+from ...errors import InterfaceError, ProgrammingError
 from ...kube.catalog import ObjectCatalog
 from ...kube.kine import Kine
 from ...kube.sources import Past
@@ -17,8 +17,9 @@ from ...kube.writing.draft import Draft
 from ...kube.writing.restoration import restoration
 from ...kube.writing.undeletion import NotThere, PartlyThere, undeletion
 from ..framework.call import Call
-from ..framework.options import connection_options, dry_run_option, yes_option
+from ..framework.options import dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
+from ..framework.result import Result
 from . import options
 from .carrying_out import carry_out
 
@@ -37,8 +38,8 @@ erase_option = click.option(
 @erase_option
 @yes_option
 @dry_run_option
-@connection_options
-def delete(call: Call, *words: str) -> ExitCode:
+@show_options
+def delete(call: Call, *words: str) -> Result:
     """Delete an object that is stuck or damaged, directly in the datastore. This bypasses admission and finalizers.
 
     Prefer kubectl wherever it works. This command shows its plan and asks, and then deletes the object only if it has
@@ -58,7 +59,7 @@ def delete(call: Call, *words: str) -> ExitCode:
 @options.namespace_option
 @click.option(
     "--directory",
-    type=Kind("FILE"),
+    type=options.SOURCE,
     help="read the deleted object from a node's data directory, an archive or a backup",
 )
 @options.at_option
@@ -66,8 +67,8 @@ def delete(call: Call, *words: str) -> ExitCode:
 @erase_option
 @yes_option
 @dry_run_option
-@connection_options
-def undelete(call: Call, *words: str) -> ExitCode:
+@show_options
+def undelete(call: Call, *words: str) -> Result:
     """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses admission.
 
     Everything that was deleted with the object comes back, too: the contents of a namespace, the objects of a
@@ -104,15 +105,15 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("file", type=Kind("FILE"))
+@click.argument("file", type=options.SOURCE)
 @options.namespace_option
 @options.at_option
 @options.database_option
 @erase_option
 @yes_option
 @dry_run_option
-@connection_options
-def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
+@show_options
+def restore(call: Call, file: str, *, namespace: str | None) -> Result:
     """Restore all objects to their state in FILE, while Kubernetes runs. This bypasses admission and finalizers.
 
     FILE is a backup made by dqshell or by `microk8s dbctl backup`, a node's data directory, or an archive. Objects that
