@@ -68,6 +68,7 @@ TOUR = """
   inspect {data}
   history d --directory {data}
   history d --directory {data} --summary --grep nothing
+  history d --directory {data} --undo {entry}
   archive {data} archived
   archive --verify archived
 + recover {data} --keep {3} --force
@@ -152,6 +153,8 @@ def test_every_command_prints_json(fresh_cluster: ClusterFactory, free_port: int
     fill(cluster)
     Path("config.toml").touch(0o600)
     names = {"id": cluster.nodes[3].id, "sandbox": cluster.directory, "data": cluster.nodes[2].home, "port": free_port}
+    [insert] = rows_of(cluster, "history", "d", "--table=t", "--only=insert", "--directory", cluster.nodes[0].home)
+    names["entry"] = insert["entry"]
     try:
         for line in TOUR:
             words = shlex.split(line[2:].format(None, *cluster.addresses, **names))

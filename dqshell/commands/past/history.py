@@ -113,7 +113,7 @@ def history(
     if undo:
         if selection != Selection(database) or summary:
             raise InterfaceError("--undo undoes whole transactions, so it cannot be combined with filters or --summary")
-        print_undo(console, directory, database, undo, partial=partial, hides_secrets=hides_secrets)
+        print_undo(call, directory, database, undo, partial=partial, hides_secrets=hides_secrets)
         return ExitCode.OK
     if partial:
         raise InterfaceError("--partial needs --undo")

@@ -9,13 +9,14 @@ from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder
 from ...errors import Refused
 from ...kube.guards import check_undo
-from ...output.console import Console
 from ...past.changes import UPDATE, Change
 from ...past.lines import masked
 from ...past.log import open_newest
 from ...past.selection import during, is_noise, product_of
 from ...past.undo import Span, read_undone, undo, undo_with_advice
 from ...system.shell_command import shell_command
+from ..framework.call import Call
+from ..framework.result import Result
 
 
 def read_span(text: str) -> Span:
@@ -29,9 +30,10 @@ def read_span(text: str) -> Span:
 
 
 def print_undo(
-    console: Console, directory: str, database: str | None, spans: Sequence[Span], *, partial: bool, hides_secrets: bool
+    call: Call, directory: str, database: str | None, spans: Sequence[Span], *, partial: bool, hides_secrets: bool
 ) -> None:
     """Print the whole script, or nothing. Raises Error."""
+    console = call.console
     first, last = min(span[0] for span in spans), max(span[1] for span in spans)
     with find_data([directory]) as places, open_newest(during(places, str(first), str(last)), is_lazy=True) as log:
         undone = read_undone(log, spans, database, is_noise)
@@ -49,8 +51,8 @@ def print_undo(
         if log.loss or has_gap:
             warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
             console.tell("warning", warning, shown=True)
-    for line in lines:
-        console.line(line)
+    script = "".join(f"{line}\n" for line in lines) if call.has_format else ""  # it can be large
+    call.show(Result([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:
         console.notice(f"the heartbeat updates in {undone.left_out} of these entries are not undone")
 
