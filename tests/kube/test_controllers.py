@@ -252,7 +252,9 @@ def test_a_definition_comes_back_with_its_objects_and_what_they_owned(live, file
     live.delete(cat, bowl, definition)
     assert not live.kube("undelete", "crd", "cats.example.com", "-y").stderr
     assert live.current() == before
-    assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (definition, cat, bowl)]
+    rows = live.rows()[-4:]
+    assert [row[1] for row in rows] == [key_of(one) for one in (definition, cat, bowl, bowl)]
+    assert ["ownerReferences" in decode(row[7]).object["metadata"] for row in rows[2:]] == [False, True]
     file.put(SHOP)
     live.kube("restore", file.path, "-y")
     assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (cat, bowl, definition)]

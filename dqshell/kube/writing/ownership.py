@@ -11,6 +11,9 @@ Each resource has its own watch, so the order of our rows does not prevent that.
 So nothing may refer to the object in the middle until the collector has seen it. Its revisions are left out, because
 its controller makes the current one at once. Its other objects, such as claims, must be there from the start. They are
 written without their owners, and get them back some seconds later.
+
+The same goes for the objects of a custom resource that comes back with its definition. Until the API server serves that
+definition, the collector would not find their owner.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ from functools import partial
 
 from ...wording import listed
 from ..kine import Kine
+from ..resources import DEFINITIONS
 from .declared import REVISIONS
 from .draft import Draft
 from .editing import OWNERS, with_field_of
@@ -32,11 +36,10 @@ _NAMED = 10  # objects in a sentence
 
 def defer_owners(draft: Draft) -> None:
     """Drop or mark the steps whose references to their owners would come too early."""
-    created = [step for step in draft.steps.values() if step.action in CREATING]
-    in_the_middle = {step.references.uid: step for step in created if step.references.owners}
+    fragile = {step.references.uid: step for step in draft.steps.values() if _is_fragile(draft, step)}
     without_history = set()
     for name, step in list(draft.steps.items()):
-        owners = [in_the_middle[uid] for uid in step.references.owner_uids if uid in in_the_middle]
+        owners = [fragile[uid] for uid in step.references.owner_uids if uid in fragile]
         if not owners or step.action in (Action.DELETE, Action.CANCEL):
             continue
         if step.key.path in REVISIONS and owners[0].key.resource.group == "apps":
@@ -49,6 +52,13 @@ def defer_owners(draft: Draft) -> None:
             f"the rollout history of {listed(sorted(without_history), _NAMED)} is left out. "
             "With it, Kubernetes may delete a workload again that has an owner"
         )
+
+
+def _is_fragile(draft: Draft, step: Step) -> bool:
+    """Whether the collector must not examine this object yet: it has an owner, or no API serves it so far."""
+    if step.action not in CREATING:
+        return False
+    return bool(step.references.owners) or draft.action(DEFINITIONS.key("", step.key.resource.full_name)) in CREATING
 
 
 def adoption(kine: Kine, written: Iterable[Step]) -> list[Group]:
