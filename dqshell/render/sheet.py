@@ -19,7 +19,7 @@ _MOST_CHARACTERS = 32767
 
 _TEXT = '<c t="inlineStr"><is><t xml:space="preserve">%s</t></is></c>'
 # XML cannot contain these characters. A text that looks like their escapes must be escaped, too.
-_ESCAPED = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]|_(?=x[0-9A-Fa-f]{4}_)")
+_ESCAPED = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]|_(?=x[0-9A-Fa-f]{4})")
 _SURROGATES = re.compile("[\ud800-\udfff]")
 _ENTITIES = (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\r", "&#13;"))
 
