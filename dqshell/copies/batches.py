@@ -12,19 +12,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from ..driver.bulk.insert import ROWS
 from ..errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
 from ..system.log import Logger
 from .loading import Loading
-from .sqlite_file import StoredTable
 from .staging import Staging
 from .unfinished import UNFINISHED, how_to_clean_up, restore_command
 
 _log = Logger(__name__)
 
-# A commit of 33 MB can end a leader that has readers (DIES_OF_READERS), or cost an older one its leadership.
-_LARGEST_COMMIT = 26 << 20  # bytes
-_PAGE = 4096  # bytes
+_QUICK_TO_INDEX = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
 _AFTER_INTERRUPT = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
 
 
@@ -46,9 +42,9 @@ class Batches:
         self._force = force
         self._empties = empties
         self._saved = saved
-        # Creating an index is fastest after the rows. But a large one must grow with them, to keep each commit small.
-        self._sizes = self._source.index_sizes()
-        self._early = [index for index in self._source.indexes if self._sizes[index.name] > _LARGEST_COMMIT]
+        # An index that grows with the rows is slow, and makes many large commits instead of one. But creating that of
+        # a very large table afterwards would take too long.
+        self._early = [index for index in self._source.indexes if self._source.count(index.table) > _QUICK_TO_INDEX]
         self._late = [index for index in self._source.indexes if index not in self._early]
 
     def run(self, old_size: int, made_tokens: bool) -> None:
@@ -91,17 +87,9 @@ class Batches:
     def _load(self) -> None:
         _log.info("committed the empty tables, whose names begin with %s", self._staging.prefix)
         for table in self._source.stored_tables:
-            self._loading.filling.copy(table.name, table.columns, self._staging.prefix, self._rows_per_batch(table))
+            self._loading.filling.copy(table.name, table.columns, self._staging.prefix)
         for index in self._late:
             self._session.commit(partial(self._loading.make, index.sql, self._staging.definition(index)), again=True)
-
-    def _rows_per_batch(self, table: StoredTable) -> int:
-        """Each row may change another page of each index that exists already."""
-        indexes = self._source.schema.objects("index", table=table.name)
-        sizes = [self._sizes[index.name] for index in indexes if index not in self._late]
-        if sum(sizes) <= _LARGEST_COMMIT:
-            return ROWS
-        return _LARGEST_COMMIT // _PAGE // len(sizes)
 
     def _swap(self) -> None:
         self._session.progress("swapping the old tables for the new ones")

@@ -8,7 +8,7 @@ from itertools import islice
 from time import monotonic
 
 from ..driver.bulk.batch import MAX_PARAMS, Row
-from ..driver.bulk.insert import ROWS, Bulk
+from ..driver.bulk.insert import Bulk
 from ..sqltext.statement import Statement
 from .contents import Contents
 from .restoring_session import RestoringSession
@@ -31,14 +31,14 @@ class Filling:
         self._encoding = encoding
         self._reported_at = 0.0
 
-    def copy(self, table: str, columns: Sequence[str], prefix: str = "", batch_rows: int = ROWS) -> None:
+    def copy(self, table: str, columns: Sequence[str], prefix: str = "") -> None:
         """Add the rows of a table, whose name has this `prefix` in the database. Raises Error."""
         around = self._contents.insert(table, columns, self._encoding, prefix)
         rows = self._rows(table, columns)
         if len(columns) > MAX_PARAMS:
             self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), rows)
             return
-        bulk = Bulk(self._session, columns=columns, around=around, rows=batch_rows, careless=True)  # type: ignore[arg-type]
+        bulk = Bulk(self._session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
         for row in rows:
             bulk.add(row)
         bulk.flush()

@@ -102,16 +102,19 @@ class SqliteFile:
         stored = [table.sql for table in self.stored_tables if not table.is_shadow]
         return stored + self.views + [table.sql for table in self.tables if table.is_virtual]
 
+    def count(self, table: str) -> int:
+        """The rows of a table that are restored."""
+        return self._counts.get(fold(table), 0)
+
     def index_sizes(self) -> dict[str, int]:
         """About how many bytes each index has, including those behind constraints."""
-        counts = {fold(table.name): table.count for table in self.tables}
         measure = "SELECT total(pgsize - unused) FROM dbstat WHERE name = ?"
         sizes = {}
         for index in self.schema.objects("index"):
             try:
                 sizes[index.name] = int(self._connection.execute(measure, [index.name]).fetchone()[0])
             except (sqlite3.Error, UnicodeError):
-                sizes[index.name] = counts.get(fold(index.table), 0) * _INDEX_ENTRY
+                sizes[index.name] = self.count(index.table) * _INDEX_ENTRY
         return sizes
 
     def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:
@@ -135,6 +138,7 @@ class SqliteFile:
         objects = [item for item in everything if item.sql and not item.is_internal and item.table not in ours]
         tables = self._read_tables([item for item in objects if item.kind == "table"], schema)
         self.tables = sorted(tables, key=lambda table: (table.is_shadow, table.is_virtual))
+        self._counts = {fold(table.name): table.count for table in tables}
         self.indexes = [item for item in objects if item.kind == "index"]
         self.content = [item.name for item in objects if item.kind in ("table", "view")]
         self.views = [item.sql for item in objects if item.kind == "view"]

@@ -34,7 +34,7 @@ SHAPES = {
     "wide": table("t", 60_000, 8, 960),
     "narrow": table("t", 600_000, 8, 40),
     "many": "".join(table(f"t{number}", 500, 8, 200) for number in range(300)),
-    "index": table("t", 200_000, 200, 20),  # too large for one commit
+    "index": table("t", 200_000, 200, 20),  # half of it is the index
 }
 
 

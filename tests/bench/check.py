@@ -52,6 +52,7 @@ GOALS = {
         # The pause is that of one DUMP request, for us as for go-dqlite, so the ratio scatters around 1.
         *[("250 MB: longest pause", "ratio", "<=", 1.15), ("250 MB: time of backup", "ratio", "<=", 1.5)] * 2,
     ],
+    "restore": [(f"{shape},", "ratio", "<=", 1.5) for shape in ("wide", "narrow", "many", "index")],
     "growth": [("ten times the size", "at most", "<=", 15)],
     "failover": [("in the median", "", "<=", 100)],  # milliseconds
     "drain": [("in the worst median", "", "<=", 100), ("elections beyond", "allowed:", "<=", 0)],  # milliseconds

@@ -13,7 +13,7 @@ from tests.aftermath.client import Client
 from tests.cli.program import within
 from tests.copies.awkward import everything_in
 from tests.copies.test_every_backup import as_a_program, commands_in, dqshell
-from tests.copies.test_restore import make, once, run, tables
+from tests.copies.test_restore import fetch, make, once, run, tables
 from tests.facts import Facts
 
 SCHEMA = """
@@ -63,9 +63,9 @@ def stop(node, *, cleans_up: bool):
         return dqshell(node, *FORCE, "new.db", "library")
 
 
-@pytest.mark.parametrize("largest_commit", [1 << 20, 1], ids=["indexes last", "indexes first"])
-def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, monkeypatch, largest_commit):
-    monkeypatch.setattr(batches, "_LARGEST_COMMIT", largest_commit)
+@pytest.mark.parametrize("quick_to_index", [100, 0], ids=["indexes last", "indexes first"])
+def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, monkeypatch, quick_to_index):
+    monkeypatch.setattr(batches, "_QUICK_TO_INDEX", quick_to_index)
     ages = "SELECT age FROM words('old OR new') UNION SELECT main FROM children"
     seen = []
     with Client(node, node.addresses[0], "library") as program:
@@ -82,6 +82,22 @@ def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, mo
         assert all(rows == [("old",)] for rows in seen)
         assert program.query(ages) == [("new",)]
     assert is_like(node, "new.db")
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_large_index_gets_a_warning(node, monkeypatch):
+    assert "warning" not in dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr
+    monkeypatch.setattr(restore, "_LARGE_INDEX", 10)
+    assert dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr == Facts("warning", "by_parent", "crash")
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_database_with_auto_vacuum_is_saved_and_emptied_first(node):
+    as_a_program(node, "PRAGMA auto_vacuum=FULL")
+    as_a_program(node, "VACUUM")
+    done = dqshell(node, *FORCE, "new.db", "library")
+    assert (done.code, done.stderr) == (0, Facts("has auto_vacuum", "saved in")), done
+    assert fetch(node, "library", "SELECT age, integrity_check FROM parents, pragma_integrity_check") == [("new", "ok")]
 
 
 def test_an_interrupt_leaves_the_database_as_it_was(node):
