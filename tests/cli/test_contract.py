@@ -24,7 +24,6 @@ from tests.kube.table import encode, key_of, thing
 WITHOUT_RESULT = {"kube", "plan", "sandbox"}  # they lead to other commands, or to a prompt
 BARE_OBJECT = {"describe", "archive", "kube top"}  # as they were released
 CHANGE = ["changed", "dry_run", "steps", "before", "after"]
-NOT_YET = ("backup", "restore", "dump")
 
 # These run in turn on one cluster. A line with "+" changes something, and has a dry run first if it can. One with "="
 # is also repeated, and then finds nothing to do. {1} to {3} are the voters, and {4} is a spare.
@@ -42,6 +41,11 @@ TOUR = """
 = sessions d --expire 1
   settle
   models
+  dump --leader d
+  backup d d.db
+  backup --verify d.db
++ restore d.db controller --force
+  restore --clean-up d
   kube top --database k8s
   kube get secrets -A --database k8s
   kube history --database k8s
@@ -90,7 +94,6 @@ def options_of(name: str) -> set[str]:
 
 def test_the_tour_has_every_command() -> None:
     visited = {split(shlex.split(line[2:]))[0] for line in TOUR}
-    visited |= {name for name in COMMANDS if name.startswith(NOT_YET)} - WITHOUT_RESULT
     assert visited == COMMANDS.keys() - WITHOUT_RESULT - {"import"}  # its -f is the format of the input
 
 
@@ -171,7 +174,7 @@ def test_every_command_takes_the_options_for_messages(name: str) -> None:
     assert options_of(name) >= {"-q", "-v", "--errors", "--log", "--trace"}
 
 
-@pytest.mark.parametrize("name", [name for name in COMMANDS if not name.startswith(NOT_YET)])
+@pytest.mark.parametrize("name", COMMANDS)
 def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
     command = COMMANDS[name].load()
     for param in command.params:
@@ -187,6 +190,7 @@ def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
 
 
 STREAMS = {("import", "file"), ("export", "output"), ("sql", "read")}  # those of the next test
+STREAMS |= {("backup", "file"), ("restore", "file")}  # see tests/copies/test_links_and_pipes.py
 
 
 def test_a_dash_is_standard_input_or_output(cluster: Sandbox, database: str) -> None:

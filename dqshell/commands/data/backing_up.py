@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
 from functools import partial
+from typing import NamedTuple
 
 from ...cluster.lookup import find_node
 from ...copies.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
@@ -23,24 +24,39 @@ from .arguments import only_one
 from .fetching import from_leader
 
 
-def make(call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None) -> Result:
+class _Copy(NamedTuple):
+    """A backup that was made, and what is to be said after its result."""
+
+    manifest: Manifest
+    caveats: Sequence[str] = ()
+    losses: Sequence[str] = ()
+
+
+def make(call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None) -> ExitCode:
+    """Returns FAILED if the directory has lost a part of its log."""
     console = call.console
 
-    def copy_to(path: str) -> tuple[Manifest, ExitCode]:
+    def copy_to(path: str) -> _Copy:
         if directory is None:
-            return from_cluster(call, database, path, node), ExitCode.OK
+            return _Copy(from_cluster(call, database, path, node))
         if at is None:
             return _extract(console, directory, database, path)
-        return _extract_past(console, directory, database, path, at), ExitCode.OK
+        return _extract_past(console, directory, database, path, at)
 
     if path in ("-", "/dev/stdout"):
-        return Result.record().with_exit_code(_to_stdout(call, copy_to))
-    manifest, exit_code = copy_to(path)
-    _warn_unless_restorable(console, path, path)
-    return Result.record(f"{path}: {_describe(manifest)}", file=path, **asdict(manifest)).with_exit_code(exit_code)
+        copy = _to_stdout(call, copy_to)
+    else:
+        copy = copy_to(path)
+        call.show(Result.record(f"{path}: {_describe(copy.manifest)}", file=path, **asdict(copy.manifest)))
+        _warn_unless_restorable(console, path, path)
+    for line in copy.caveats:
+        console.caveat(line)
+    for loss in copy.losses:
+        console.warning(f"lost because of damage: {loss}")
+    return ExitCode.FAILED if copy.losses else ExitCode.OK
 
 
-def _to_stdout(call: Call, copy_to: Callable[[str], tuple[Manifest, ExitCode]]) -> ExitCode:
+def _to_stdout(call: Call, copy_to: Callable[[str], _Copy]) -> _Copy:
     """Nothing is written before the copy is whole and checked. So a slow reader costs the node nothing."""
     console = call.console
     if call.at_prompt or console.environment.stdout_is_terminal:
@@ -53,7 +69,7 @@ def _to_stdout(call: Call, copy_to: Callable[[str], tuple[Manifest, ExitCode]]) 
     with ExitStack() as files:
         with scratch_path() as path:
             try:
-                manifest, exit_code = copy_to(path)
+                copy = copy_to(path)
             except Error as error:
                 if not os.path.exists(path):
                     raise
@@ -62,8 +78,8 @@ def _to_stdout(call: Call, copy_to: Callable[[str], tuple[Manifest, ExitCode]]) 
             _warn_unless_restorable(console, path, "the backup")
             file = files.enter_context(open(path, "rb"))
         send(file, console.environment.stdout)
-    console.notice(f"wrote {_describe(manifest)}")
-    return exit_code
+    console.notice(f"wrote {_describe(copy.manifest)}")
+    return copy
 
 
 def _warn_of_staged_tables(console: Console, path: str, name: str) -> None:
@@ -119,8 +135,8 @@ def from_cluster(call: Call, database: str, path: str, node: str | None) -> Mani
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
-def _extract(console: Console, directory: str, database: str, path: str) -> tuple[Manifest, ExitCode]:
-    """Make a backup from a node's data directory. Returns FAILED if the directory has lost part of its log."""
+def _extract(console: Console, directory: str, database: str, path: str) -> _Copy:
+    """Make a backup from a node's data directory."""
     from ...datadir.data_places import find_data
     from ...datadir.inspect import has_several_voters
     from ...datadir.losses import lacks_of_a_backup, unused_files
@@ -128,19 +144,16 @@ def _extract(console: Console, directory: str, database: str, path: str) -> tupl
     with find_data([directory]) as places:
         place = only_one(places, directory)
         manifest, inspection = extract(place, database, path, console.progress, console.notice)
+    caveats = []
     if has_several_voters(inspection):
-        console.caveat(
+        caveats.append(
             f"the backup includes the log up to entry {inspection.last.index}; its last entries may not be committed"
         )
-    for line in unused_files(inspection, database):
-        console.caveat(line)
-    lacks = lacks_of_a_backup(inspection, database)
-    for lack in lacks:
-        console.say(f"warning: lost because of damage: {lack}")
-    return manifest, ExitCode.FAILED if lacks else ExitCode.OK
+    caveats += unused_files(inspection, database)
+    return _Copy(manifest, caveats, lacks_of_a_backup(inspection, database))
 
 
-def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> Manifest:
+def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> _Copy:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
     from ...datadir.data_places import find_data
     from ...past.log import open_newest
@@ -159,9 +172,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
-    if not moment.isdecimal():
-        console.notice(estimate_notice())
-    return manifest
+    return _Copy(manifest, [] if moment.isdecimal() else [estimate_notice()])
 
 
 def _describe(manifest: Manifest) -> str:

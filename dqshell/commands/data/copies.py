@@ -7,7 +7,7 @@ import os
 import click
 
 from ...copies.dump import CopyOptions
-from ...errors import InterfaceError
+from ...errors import ExitCode, InterfaceError
 from ..framework.call import Call
 from ..framework.options import dry_run_option, exactly_once_option, show_options, yes_option
 from ..framework.parsing import DIRECTORY, FILE_OR_STREAM, Command, Kind
@@ -57,7 +57,9 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Re
 @click.option("--at", type=Kind("ENTRY|TIME"), help="with --directory: the state after this log entry or at this time")
 @click.option("--verify", is_flag=True, help="check the backup FILE; needs no cluster")
 @show_options
-def backup(call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool) -> Result:
+def backup(
+    call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
+) -> Result | ExitCode:
     """Copy DATABASE to FILE, an SQLite database, and write its size and checksum to FILE.json.
 
     The backup contains everything that was committed when it began. With --node, it may lack the latest changes,
