@@ -56,6 +56,10 @@ DIFFERENCES = [
         },
     ),
     Difference(
+        "Kubernetes could delete again what a custom resource owns. Such an object now gets its owner by a second row.",
+        {"ec9dea1": "test_a_definition_comes_back_with_its_objects_and_what_they_owned"},
+    ),
+    Difference(
         "Harmless input was refused, and now works.",
         {
             "45629e6": "test_a_mistyped_table_is_an_error",
