@@ -87,6 +87,7 @@ def test_an_unknown_file_is_named_and_kept(home: Path, tmp_path: Path) -> None:
         tar.add(home, "node")
     for place in (home, tmp_path / "all.tar.gz"):
         assert [one["file"] for one in inspected(place, "notes")] == ["segment.old"]
+        assert "segment.old" in within("inspect", str(place)).stdout
     done = within("backup", "books", str(tmp_path / "copy.db"), "--directory", str(home))
     assert (done.code, done.stderr) == (0, Facts("segment.old"))
     done = within("recover", str(home), "--keep", HERE, "--yes")

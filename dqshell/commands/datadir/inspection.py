@@ -61,13 +61,13 @@ def inspect(call: Call, *directories: str) -> Result:
             except OSError as error:
                 raise cannot("read", place.shown, error, sudo=True) from None
         reaches = [_reach(inspection) for inspection in inspections]
-    newest = compare(inspections)
+        newest = compare(inspections)
+        product = product_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
     lines: list[str] = []
     for inspection, reach in zip(inspections, reaches, strict=True):
         lines += [*_report(inspection, reach), ""]
     if len(inspections) > 1:
         lines += _describe_differences(inspections, newest)
-    product = product_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
     if command := product.recover_command(newest.place.path):
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
     rows = list(map(_row, inspections, reaches))
