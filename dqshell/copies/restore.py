@@ -268,13 +268,11 @@ class Restore:
                 batches.run(self._old_size, self._makes_tokens)
             else:
                 self._session.commit(self._replace_at_once, again=self._session.exactly_once)
-        except TransactionLost as error:
+        except (TransactionLost, Interrupted) as error:
             advice = f"{self.database} is as it was. It is safe to run the restore again."
+            if error.outcome is Outcome.APPLIED:
+                advice = f"The whole file was restored into {self.database}."
             raise error.amended(advice=advice) from None
-        except Interrupted as error:
-            if error.outcome is not Outcome.APPLIED:
-                raise
-            raise error.amended(advice=f"The whole file was restored into {self.database}.") from None
         except OutcomeUnknown as error:
             advice = error.advice  # with commit tokens, it says how to settle the transaction
             if not self._session.exactly_once:

@@ -198,7 +198,7 @@ def first_refused(*script):
             INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1); BEGIN"""
         )
         node = SimpleNamespace(query=lambda sql, params=(), *_, **__: database.execute(sql, params))
-        guard = ForeignKeys(SimpleNamespace(is_bare=False, listener=SimpleNamespace(notice=str)))
+        guard = ForeignKeys(SimpleNamespace(is_bare=False, listener=SimpleNamespace(caveat=str)))
         for number, sql in enumerate(script, 1):
             statement = Statement(sql)
             try:

@@ -18,6 +18,7 @@ from ...copies.unfinished import is_incomplete, staged_among
 from ...datadir.soundness import check_file
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.result import Result
 from .arguments import only_one
@@ -105,9 +106,10 @@ def _warn_unless_restorable(console: Console, path: str, name: str) -> None:
 
 def verify_file(console: Console, path: str) -> Result:
     if path == "-":
+        dry_run = shell_command("dqshell", "restore", "--force", "--dry-run", "-", "DATABASE")
         raise InterfaceError(
             "--verify cannot read standard input, because it compares a backup with the manifest beside it",
-            advice="restore with --dry-run checks a backup that comes through a pipe.",
+            advice=f"To check a backup from a pipe, run: {dry_run}",
         )
     unchecked: list[str] = []
     manifest = verify(path, console.progress, unchecked.append)

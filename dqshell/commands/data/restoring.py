@@ -28,7 +28,7 @@ from .backing_up import from_cluster
 
 
 def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool) -> Result:
-    console = call.console
+    console, _ = call.console, call.target  # a read-only cluster is refused before the file is read
     with _open(call, file) as source, _session(call, database) as session:
         # A pipe brings no manifest, and what `backup -` has written must come back as it was.
         is_backup = source.is_piped or backup.has_manifest(file)
