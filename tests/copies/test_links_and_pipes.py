@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.addresses import NOBODY
 from tests.cli.program import command, surroundings, within
 from tests.copies.awkward import everything_in
 from tests.copies.test_every_backup import as_a_program, dqshell, node
@@ -91,12 +92,12 @@ def test_a_backup_goes_through_a_pipe_and_back(node, tmp_path):
 @pytest.mark.parametrize("end", [0, 10, 50, 4096, -4096, -1])
 def test_a_pipe_that_ends_early_restores_nothing(tmp_path, end):
     file = make(tmp_path / "a.db", "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(20000))")
-    done = within("-s", "@nobody", *FORCE, "-", "library", stdin=file.read_bytes()[:end])
+    done = within("-s", NOBODY, *FORCE, "-", "library", stdin=file.read_bytes()[:end])
     assert (done.code, done.first) == (1, Facts("standard input")), done
 
 
 @pytest.mark.parametrize("words", [("backup", "library", "-"), ("restore", "-", "library")])
 def test_a_terminal_is_no_place_for_a_backup(tmp_path, words):
-    with Terminal("-s", "@nobody", *words, home=tmp_path) as terminal:
+    with Terminal("-s", NOBODY, *words, home=tmp_path) as terminal:
         terminal.expect("- means standard")
         assert terminal.wait_for_end() == 2
