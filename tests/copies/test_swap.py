@@ -93,8 +93,7 @@ def test_a_large_index_gets_a_warning(node, monkeypatch):
 
 @pytest.mark.servers(since="1.18.2")
 def test_a_database_with_auto_vacuum_is_saved_and_emptied_first(node):
-    as_a_program(node, "PRAGMA auto_vacuum=FULL")
-    as_a_program(node, "VACUUM")
+    assert dqshell(node, "--yes", "library", "PRAGMA auto_vacuum=FULL; VACUUM").code == 0
     done = dqshell(node, *FORCE, "new.db", "library")
     assert (done.code, done.stderr) == (0, Facts("has auto_vacuum", "saved in")), done
     assert fetch(node, "library", "SELECT age, integrity_check FROM parents, pragma_integrity_check") == [("new", "ok")]
