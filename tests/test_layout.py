@@ -67,8 +67,11 @@ MAY_IMPORT = {
 # The rooms at the bottom. Each may import those after it.
 OPEN_TO_ALL = ("sqltext", "errors", "wording", "version", "__init__")
 
-# The folders of the driver, from the top down. Each may import those after it.
-DRIVER = ("pep249", "bulk", "sessions", "routing", "quirks", "node", "transport", "old_paths")
+# The folders of these rooms, from the top down. Each may import those after it.
+FOLDERS = {
+    "driver": ("pep249", "bulk", "sessions", "routing", "quirks", "node", "transport", "old_paths"),
+    "cluster": ("maintenance", "membership", "leadership", "readiness", "planning", "status"),
+}
 
 # Third-party and standard modules that some rooms must do without.
 EVERY_ROOM = MAY_IMPORT.keys()
@@ -174,10 +177,10 @@ def wrong_arrows(root: Path) -> list[Import]:
     return wrong
 
 
-def level_in_driver(module: str) -> int | None:
-    """The position in DRIVER of the folder that has this module."""
+def level_in(room: str, module: str) -> int | None:
+    """The position in FOLDERS of the folder that has this module."""
     parts = module.split(".")
-    return DRIVER.index(parts[2]) if len(parts) > 2 and parts[1] == "driver" else None
+    return FOLDERS[room].index(parts[2]) if len(parts) > 2 and parts[1] == room else None
 
 
 def private_imports(root: Path) -> list[Import]:
@@ -231,8 +234,9 @@ def test_arrows_between_rooms_only_point_down() -> None:
     demand_none(wrong_arrows(ROOT))
 
 
-def test_arrows_between_the_folders_of_the_driver_only_point_down() -> None:
-    levels = [(found, level_in_driver(found.importer), level_in_driver(found.module)) for found in imports(ROOT)]
+@pytest.mark.parametrize("room", FOLDERS)
+def test_arrows_between_the_folders_of_a_room_only_point_down(room: str) -> None:
+    levels = [(found, level_in(room, found.importer), level_in(room, found.module)) for found in imports(ROOT)]
     demand_none(found for found, here, there in levels if here is not None and there is not None and there < here)
 
 

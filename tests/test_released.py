@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster import drains
-from dqshell.cluster.quorum import Member
+from dqshell.cluster.planning import drain_records
+from dqshell.cluster.status.quorum import Member
 from dqshell.commands.prompt import queries
 from dqshell.config import file as config_file
 from dqshell.config import sandbox
@@ -59,7 +59,7 @@ def test_a_transaction_in_doubt(tmp_path: Path) -> None:
 def test_a_drained_node(home: Path) -> None:
     put("drained.json", home / "drained" / "1-317d7434f211.json")
     members = [Member(id, address, VOTER) for id, address in zip(IDS, ADDRESSES, strict=True)]
-    record = drains.find(members[0], members)
+    record = drain_records.find(members[0], members)
     assert record is not None
     assert record.roles == {IDS[0]: (VOTER, SPARE), IDS[3]: (SPARE, VOTER)}
 

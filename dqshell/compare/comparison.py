@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from time import monotonic
 
-from ..cluster.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
-from ..cluster.target import Target
+from ..cluster.readiness.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
+from ..cluster.status.target import Target
 from ..copies.dump import CopyOptions, Lags, NotSafe, fetch
 from ..copies.followers import leader_for
 from ..copies.scratch_copy import ScratchWriter

@@ -18,7 +18,7 @@ from time import gmtime, strftime, time
 from typing import TYPE_CHECKING, BinaryIO
 
 from .. import __version__
-from ..cluster.target import Target
+from ..cluster.status.target import Target
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import PageFile, is_machine_failure
 from ..datadir.soundness import Verdict, check_file

@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import BinaryIO
 
-from ..cluster.target import Target
+from ..cluster.status.target import Target
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
 from ..driver.node.crashes import may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight

@@ -8,7 +8,7 @@ import socket
 from collections.abc import Callable, Iterator
 from time import gmtime, strftime
 
-from ..cluster.node import View
+from ..cluster.status.node import View
 from ..products import Product
 from ..storage.names import METADATA
 from ..system.progress import ReportProgress

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ..cluster.quorum import majority
+from ..cluster.status.quorum import majority
 from ..driver import VOTER
 from ..storage.configuration import StoredMember
 from ..storage.damage import DELETED, Finding, entries

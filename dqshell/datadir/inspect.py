@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 
-from ..cluster.quorum import majority
+from ..cluster.status.quorum import majority
 from ..driver import VOTER
 from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ..storage.configuration import StoredMember

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from ..cluster.quorum import majority
+from ..cluster.status.quorum import majority
 from ..driver import SPARE, VOTER
 from ..storage.damage import entries
 from ..storage.description import DataDirectory

@@ -8,8 +8,8 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
 from .. import products
-from ..cluster.node import find_member
-from ..cluster.product_members import tables_of, tables_sql
+from ..cluster.status.node import find_member
+from ..cluster.status.product_members import tables_of, tables_sql
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
 from ..products import PLAIN, Product

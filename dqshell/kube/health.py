@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from time import time
 
-from ..cluster.product_health import ProductFindings
+from ..cluster.status.product_health import ProductFindings
 from ..products import Product
 from ..system.shell_command import shell_command
 from ..wording import counted

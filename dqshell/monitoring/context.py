@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from ..cluster.policy import Policy
-from ..cluster.target import Target
+from ..cluster.planning.policy import Policy
+from ..cluster.status.target import Target
 from ..config.settings import ChosenSettings
 from ..driver.routing.cluster_cache import Databases
 from ..output.console import Console

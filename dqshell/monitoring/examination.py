@@ -9,10 +9,10 @@ from __future__ import annotations
 from contextlib import suppress
 
 from .. import products
-from ..cluster import product_members
-from ..cluster.node import View
-from ..cluster.product_health import ProductFindings, judge
-from ..cluster.product_members import Membership
+from ..cluster.status import product_members
+from ..cluster.status.node import View
+from ..cluster.status.product_health import ProductFindings, judge
+from ..cluster.status.product_members import Membership
 from ..copies import unfinished
 from ..driver import Connection, Network
 from ..driver.routing.databases import look_up

@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ..cluster import drains
-from ..cluster.findings import Findings
-from ..cluster.health import GREEN, UNKNOWN, Health
-from ..cluster.kept_connections import reusing_connections
-from ..cluster.lookup import look_at_all
-from ..cluster.node import View
-from ..cluster.probe import Poller
-from ..cluster.product_health import ProductFindings
-from ..cluster.product_members import add_states
-from ..cluster.quorum import DRAINED_WEIGHT
-from ..cluster.quorum_check import check_all, in_turn
-from ..cluster.target import Target
-from ..cluster.transfer import consequence
-from ..cluster.write_probe import prove_write
+from ..cluster.leadership.quorum_check import check_all, in_turn
+from ..cluster.leadership.transfer import consequence
+from ..cluster.planning import drain_records
+from ..cluster.readiness.write_probe import prove_write
+from ..cluster.status.findings import Findings
+from ..cluster.status.health import GREEN, UNKNOWN, Health
+from ..cluster.status.kept_connections import reusing_connections
+from ..cluster.status.lookup import look_at_all
+from ..cluster.status.node import View
+from ..cluster.status.probe import Poller
+from ..cluster.status.product_health import ProductFindings
+from ..cluster.status.product_members import add_states
+from ..cluster.status.quorum import DRAINED_WEIGHT
+from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
 from ..system.shell_command import shell_command
@@ -112,7 +112,7 @@ def _not_undrained(view: View) -> list[str]:
     return [
         f"{member.address} was drained on this machine, and is back. If its maintenance is over, run: "
         + shell_command("dqshell", "undrain", member.address)
-        for member in drains.marked(view.members())
+        for member in drain_records.marked(view.members())
         if member.drained and member.online and member.weight != DRAINED_WEIGHT
     ]
 
@@ -139,7 +139,7 @@ def _prove(context: Context, view: View) -> Findings:
     assert view.leader is not None
     console, target = context.console, context.target
     policy = context.policy()
-    next_leaders = in_turn(drains.marked(policy.members(view)))
+    next_leaders = in_turn(drain_records.marked(policy.members(view)))
     if next_leaders:
         what_then = consequence(view.leader.address, target.network)
         console.confirm(f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}")

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
 
-from ..cluster.health import GREEN, UNKNOWN, Health
-from ..cluster.node import View
-from ..cluster.product_health import ProductFindings
+from ..cluster.status.health import GREEN, UNKNOWN, Health
+from ..cluster.status.node import View
+from ..cluster.status.product_health import ProductFindings
 from ..datadir.data_places import find_data
 from ..errors import Error, Interrupted, Refused
 from ..past.log import elections

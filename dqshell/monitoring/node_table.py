@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
-from ..cluster.agreement import disagreements, outdated
-from ..cluster.health import for_a_majority
-from ..cluster.lookup import look_at_all, look_briefly
-from ..cluster.node import Node, View
-from ..cluster.target import Target
+from ..cluster.status.agreement import disagreements, outdated
+from ..cluster.status.health import for_a_majority
+from ..cluster.status.lookup import look_at_all, look_briefly
+from ..cluster.status.node import Node, View
+from ..cluster.status.target import Target
 from ..driver import role_name
 from ..errors import NoLeader, Unavailable
 from ..output.console import Cell, Console

@@ -14,8 +14,8 @@ from fcntl import LOCK_EX, LOCK_NB, flock
 from hashlib import sha256
 from time import gmtime, strftime
 
-from ..cluster.events import LOST, ClusterEvent, Watch
-from ..cluster.node import View
+from ..cluster.status.events import LOST, ClusterEvent, Watch
+from ..cluster.status.node import View
 from ..errors import Refused, reason_of
 from ..render.values import sanitize
 from ..system import directories

@@ -9,10 +9,10 @@ from functools import cached_property
 from time import gmtime, monotonic, strftime
 
 from .. import __version__
-from ..cluster.health import Health
-from ..cluster.node import Node, View
-from ..cluster.probe import look, once_led
-from ..cluster.product_health import ProductFindings
+from ..cluster.status.health import Health
+from ..cluster.status.node import Node, View
+from ..cluster.status.probe import look, once_led
+from ..cluster.status.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
 from ..datadir.data_places import DataPlace, find_data

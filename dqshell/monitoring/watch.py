@@ -9,11 +9,11 @@ from contextlib import ExitStack
 from time import gmtime, localtime, monotonic, strftime, time
 from typing import TypeVar
 
-from ..cluster.events import ClusterEvent, Watch
-from ..cluster.health import Health
-from ..cluster.node import Node, View
-from ..cluster.probe import Watcher
-from ..cluster.target import Target
+from ..cluster.status.events import ClusterEvent, Watch
+from ..cluster.status.health import Health
+from ..cluster.status.node import Node, View
+from ..cluster.status.probe import Watcher
+from ..cluster.status.target import Target
 from ..output.console import Console, safe
 from ..system.interrupts import wait
 from .on_event import OnEvent

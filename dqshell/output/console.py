@@ -460,7 +460,7 @@ class Console(Listener):
     def joined(self, members: Sequence[ServerInfo]) -> None:
         """Report once where the given cluster.yaml differs from the members that the leader knows."""
         if self.listed:
-            from ..cluster.agreement import outdated
+            from ..cluster.status.agreement import outdated
 
             listed, self.listed = self.listed, {}
             for sentence in outdated(members, listed):

@@ -14,7 +14,7 @@ from ..wording import plural
 if TYPE_CHECKING:
     from prompt_toolkit.formatted_text import StyleAndTextTuples
 
-    from ..cluster.node import Node, View
+    from ..cluster.status.node import Node, View
 
 
 _MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}

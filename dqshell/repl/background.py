@@ -10,8 +10,8 @@ from contextlib import contextmanager, suppress
 from threading import Lock
 from time import monotonic
 
-from ..cluster import probe
-from ..cluster.node import View
+from ..cluster.status import probe
+from ..cluster.status.node import View
 from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
 from ..driver.routing.stale_reads import VOTER_TIMEOUT

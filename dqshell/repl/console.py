@@ -18,7 +18,7 @@ from ..wording import counted
 from .pager import Pager
 
 if TYPE_CHECKING:
-    from ..cluster.node import View
+    from ..cluster.status.node import View
     from ..render.renderer import Renderer
 
 

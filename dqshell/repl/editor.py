@@ -18,7 +18,7 @@ from prompt_toolkit.layout.processors import TabsProcessor
 from prompt_toolkit.output import ColorDepth
 from prompt_toolkit.output.defaults import create_output
 
-from ..cluster.naming import SELF
+from ..cluster.status.naming import SELF
 from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
 from ..system.interrupts import forget, listen

@@ -9,7 +9,7 @@ from ..output.report import shortened
 from ..wording import counted, plural
 
 if TYPE_CHECKING:
-    from ..cluster.node import View
+    from ..cluster.status.node import View
     from ..config.settings import StartupCommand
     from ..output.console import Console
 

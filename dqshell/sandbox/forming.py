@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Collection, Iterable, Mapping
 
-from ..cluster.probe import look
+from ..cluster.status.probe import look
 from ..config.sandbox import SandboxRecord
 from ..driver import SPARE, VOTER, Network
 from ..errors import Error, SandboxError

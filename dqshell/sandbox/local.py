@@ -21,7 +21,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ..cluster.probe import look, once_led
+from ..cluster.status.probe import look, once_led
 from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandbox_command
 from ..driver import Network
 from ..driver.transport import Tls, dialer

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.choice import best_leader, substitute
-from dqshell.cluster.quorum import Member
+from dqshell.cluster.planning.choice import best_leader, substitute
+from dqshell.cluster.status.quorum import Member
 from dqshell.driver import STANDBY, VOTER
 from tests.aftermath.check import check, running_cluster
 from tests.aftermath.client import QUERY_SQL, Client

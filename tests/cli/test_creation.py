@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.known_databases import has_database
-from dqshell.cluster.probe import look
+from dqshell.cluster.planning.known_databases import has_database
+from dqshell.cluster.status.probe import look
 from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import MIXES_DATABASES, identify

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.copies.dump import dump
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error

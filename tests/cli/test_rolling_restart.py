@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster.administrator import Administrator
+from dqshell.cluster.membership.administrator import Administrator
 from dqshell.driver import Connection, Session
 from dqshell.errors import Refused
 from tests.aftermath.check import check, running_cluster
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pathlib import Path
     from subprocess import Popen
 
-    from dqshell.cluster.plan import Plan
+    from dqshell.cluster.planning.plan import Plan
     from dqshell.sandbox.local import Sandbox
     from tests.cli.program import Finished
     from tests.conftest import ClusterFactory

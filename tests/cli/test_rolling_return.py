@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.administrator import Administrator
-from dqshell.cluster.rolling.run import RollingRestart
+from dqshell.cluster.maintenance.rolling.run import RollingRestart
+from dqshell.cluster.membership.administrator import Administrator
 from dqshell.driver import STANDBY, VOTER, Connection, Session
 from dqshell.errors import Refused
 from dqshell.output.console import Console
@@ -196,7 +196,7 @@ def test_the_roles_are_left_to_the_application_and_its_next_heartbeat_is_waited_
 
 
 def test_no_node_goes_down_while_the_application_misses_another(lxd, monkeypatch):
-    monkeypatch.setattr("dqshell.cluster.application.ROUNDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application.ROUNDS", 0.0)
     beat(lxd, lxd.cluster.addresses[3], "-1 hour")
     done = lxd.run(*LXD, "rolling-restart", "--yes", "--wait", "1", "--exec", lxd.command, lxd.follower)
     assert (done.code, done.stderr, lxd.asked) == (124, Facts("LXD counts m4 as offline", "--force"), []), done
@@ -213,7 +213,7 @@ def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd
 
 def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
     """Released versions have drained LXD as they drain a plain cluster."""
-    monkeypatch.setattr("dqshell.cluster.application.ROUNDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application.ROUNDS", 0.0)
     node = lxd.follower
     assert lxd.run("drain", "--yes", node).code == 0
     done = lxd.run(*LXD, "undrain", "--yes", node)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from itertools import combinations_with_replacement
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.quorum import Member
+from dqshell.cluster.status.quorum import Member
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dqshell.cluster.agreement import disagreements, several_clusters
+from dqshell.cluster.status.agreement import disagreements, several_clusters
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from tests.facts import Facts
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.catch_up import has_version, wait_until_caught_up
-from dqshell.cluster.known_databases import has_database
-from dqshell.cluster.probe import look
-from dqshell.cluster.target import Target
+from dqshell.cluster.planning.known_databases import has_database
+from dqshell.cluster.readiness.catch_up import has_version, wait_until_caught_up
+from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network, Session
 from dqshell.driver.quirks.shrinking import SHAPE, Shape
 from dqshell.errors import TimedOut

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster import member_change
-from dqshell.cluster import plan as plans
-from dqshell.cluster import survey as surveying
-from dqshell.cluster.change import carry_out
-from dqshell.cluster.plan import AssignStep, Plan, TransferStep
-from dqshell.cluster.probe import Poller
-from dqshell.cluster.quorum import DRAINED_WEIGHT
-from dqshell.cluster.survey import survey, wait_until_followed
-from dqshell.cluster.target import Target
+from dqshell.cluster.membership import member_change
+from dqshell.cluster.membership.change import carry_out
+from dqshell.cluster.planning import plan as plans
+from dqshell.cluster.planning.plan import AssignStep, Plan, TransferStep
+from dqshell.cluster.status import survey as surveying
+from dqshell.cluster.status.probe import Poller
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.survey import survey, wait_until_followed
+from dqshell.cluster.status.target import Target
 from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
 from dqshell.errors import (
@@ -48,7 +48,7 @@ from .views import voters
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from dqshell.cluster.quorum import Member
+    from dqshell.cluster.status.quorum import Member
     from dqshell.config.sandbox import SandboxNode
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory

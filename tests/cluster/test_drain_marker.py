@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster import drain_marker
-from dqshell.cluster.drain_marker import DrainMarker, read_marker
-from dqshell.cluster.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status import drain_marker
+from dqshell.cluster.status.drain_marker import DrainMarker, read_marker
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import Connection
 from dqshell.driver.node.restart_marker import RestartMark, set_mark, set_weight, split_weight
 

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster import drains
-from dqshell.cluster.quorum import Member
+from dqshell.cluster.planning import drain_records
+from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import ConfigurationError
 
@@ -22,7 +22,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def record_of(node: Member, members: list[Member], *changes: tuple[int, int, int]) -> None:
-    record = drains.new(node, members)
+    record = drain_records.new(node, members)
     for change in changes:
         record.note(*change)
     record.save()
@@ -35,33 +35,33 @@ def cluster(*ids: int, host: str = "n") -> list[Member]:
 def test_a_record_is_found_again_and_forgotten() -> None:
     members = cluster(1, 2, 2**63 + 3)
     record_of(members[0], members, (1, VOTER, SPARE), (2**63 + 3, SPARE, VOTER))
-    found = drains.find(members[0], members)
+    found = drain_records.find(members[0], members)
     assert found is not None
     assert found.roles == {1: (VOTER, SPARE), 2**63 + 3: (SPARE, VOTER)}
-    assert drains.find(members[1], members) is None, "another node"
+    assert drain_records.find(members[1], members) is None, "another node"
     found.forget()
-    assert drains.find(members[0], members) is None
+    assert drain_records.find(members[0], members) is None
     found.forget()
 
 
 def test_a_cluster_that_has_changed_a_little_is_still_the_same() -> None:
     members = cluster(1, 2, 3)
     record_of(members[0], members, (1, VOTER, SPARE))
-    assert drains.find(members[0], cluster(1, 2, 4, 5)) is not None
-    assert drains.find(members[0], cluster(1, 4, 5)) is None
+    assert drain_records.find(members[0], cluster(1, 2, 4, 5)) is not None
+    assert drain_records.find(members[0], cluster(1, 4, 5)) is None
 
 
 def test_the_first_node_of_another_cluster_has_the_same_id_and_is_another_node() -> None:
     members = cluster(1, 2, 3)
     record_of(members[0], members, (1, VOTER, SPARE))
-    assert drains.find(cluster(1)[0], cluster(1, 7, 8)) is None, "the same address, and other members"
+    assert drain_records.find(cluster(1)[0], cluster(1, 7, 8)) is None, "the same address, and other members"
     elsewhere = cluster(1, 2, 3, host="other")
-    assert drains.find(elsewhere[0], elsewhere) is None
+    assert drain_records.find(elsewhere[0], elsewhere) is None
 
 
 def test_a_role_that_somebody_changed_after_the_drain_is_not_given_back_but_to_the_node_itself() -> None:
     members = cluster(1, 2, 3, 4)
-    record = drains.new(members[0], members)
+    record = drain_records.new(members[0], members)
     record.note(1, VOTER, SPARE)
     record.note(4, SPARE, VOTER)
     drained = [members[0].changed(role=SPARE), *members[1:]]
@@ -75,7 +75,7 @@ def test_a_role_that_somebody_changed_after_the_drain_is_not_given_back_but_to_t
 
 def test_of_two_drains_the_first_knows_what_there_was_unless_something_came_between_them() -> None:
     members = cluster(1, 2, 3)
-    record = drains.new(members[0], members)
+    record = drain_records.new(members[0], members)
     record.note(1, STANDBY, VOTER)
     record.note(1, VOTER, SPARE)
     assert record.roles == {1: (STANDBY, SPARE)}
@@ -91,13 +91,13 @@ def test_a_file_that_is_no_record_is_passed_over(state: Path) -> None:
     facts = '{"id": "1", "members": {"1": "n1.invalid:9001"}, "roles": {"1": [0, %s]}, "weight": %s, "when": %s}'
     for number, values in enumerate([(2, 0, "1e999"), (2, "1e999", 1), (7, 0, 1), ("1e999", 0, 1), (2, 1 << 70, 1)]):
         (state / "dqshell" / "drained" / f"1-{number}.json").write_text(facts % values)
-    assert drains.find(members[0], members) is not None
+    assert drain_records.find(members[0], members) is not None
 
 
 def test_where_nothing_can_be_written_that_is_said_before_anything_is_done(state: Path) -> None:
     (state / "dqshell").write_text("in the way")
     members = cluster(1, 2, 3)
     with pytest.raises(ConfigurationError) as caught:
-        drains.new(members[0], members).save()
+        drain_records.new(members[0], members).save()
     assert caught.value.message.startswith(f"cannot write {state}/dqshell/drained/1-")
-    assert drains.find(members[0], members) is None
+    assert drain_records.find(members[0], members) is None

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from dqshell.cluster.events import BACK, JOINED, LEADER, LEFT, LOST, ROLE, ClusterEvent, Watch
-from dqshell.cluster.node import Node, View
+from dqshell.cluster.status.events import BACK, JOINED, LEADER, LEFT, LOST, ROLE, ClusterEvent, Watch
+from dqshell.cluster.status.node import Node, View
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import NodeUnreachable
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.health import Health
-from dqshell.cluster.node import View
+from dqshell.cluster.status.health import Health
+from dqshell.cluster.status.node import View
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.no_leader import nobody_elected

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from dqshell.cluster.health import Health
-from dqshell.cluster.quorum import DRAINED_WEIGHT
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.health import Health
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network
 from dqshell.driver.node.restart_marker import RestartMark, set_mark
 from dqshell.monitoring.node_table import show_nodes

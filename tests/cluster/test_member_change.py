@@ -6,11 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell.cluster import member_change
-from dqshell.cluster.member_change import MemberChange
-from dqshell.cluster.plan import AddStep
-from dqshell.cluster.survey import PatientPoller
-from dqshell.cluster.target import Target
+from dqshell.cluster.membership import member_change
+from dqshell.cluster.membership.member_change import MemberChange
+from dqshell.cluster.planning.plan import AddStep
+from dqshell.cluster.status.survey import PatientPoller
+from dqshell.cluster.status.target import Target
 from dqshell.errors import (
     Abandoned,
     AdministrationFailed,

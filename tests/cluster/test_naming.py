@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.node import Node, View
+from dqshell.cluster.status.node import Node, View
 from dqshell.errors import InterfaceError
 from tests.cli.program import within
 from tests.facts import Facts

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.agreement import disagreements, several_clusters
-from dqshell.cluster.health import Health
-from dqshell.cluster.node import BLANK
-from dqshell.cluster.probe import look
+from dqshell.cluster.status.agreement import disagreements, several_clusters
+from dqshell.cluster.status.health import Health
+from dqshell.cluster.status.node import BLANK
+from dqshell.cluster.status.probe import look
 from dqshell.driver import Session
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS

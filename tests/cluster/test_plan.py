@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.choice import best_leader, substitute
-from dqshell.cluster.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
-from dqshell.cluster.quorum import Member, Standing
+from dqshell.cluster.planning.choice import best_leader, substitute
+from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
+from dqshell.cluster.status.quorum import Member, Standing
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.facts import Facts
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.node import Node, View
-from dqshell.cluster.probe import look
+from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.probe import look
 from dqshell.driver import Connection, Network
 from dqshell.errors import InterfaceError, NodeUnreachable
 from dqshell.wire.messages import SPARE, STANDBY, VOTER

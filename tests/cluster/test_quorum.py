@@ -6,7 +6,7 @@ from itertools import combinations
 
 import pytest
 
-from dqshell.cluster.quorum import Member, Standing, majority
+from dqshell.cluster.status.quorum import Member, Standing, majority
 from dqshell.wire.messages import SPARE, VOTER
 
 from .every import MOST, clusters

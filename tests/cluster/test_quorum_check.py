@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.events import Watch
-from dqshell.cluster.findings import Findings
-from dqshell.cluster.health import Health
-from dqshell.cluster.plan import AssignStep, drain, remove
-from dqshell.cluster.quorum import Member, Standing
-from dqshell.cluster.quorum_check import QuorumCheckStep, is_needed, with_check
+from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, is_needed, with_check
+from dqshell.cluster.planning.plan import AssignStep, drain, remove
+from dqshell.cluster.status.events import Watch
+from dqshell.cluster.status.findings import Findings
+from dqshell.cluster.status.health import Health
+from dqshell.cluster.status.quorum import Member, Standing
 from dqshell.driver import VOTER
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.administrator import Administrator
+from dqshell.cluster.membership.administrator import Administrator
 from dqshell.driver import Connection
 from tests.aftermath.check import check
 from tests.cli.program import within

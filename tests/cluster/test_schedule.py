@@ -6,9 +6,9 @@ from itertools import combinations
 
 import pytest
 
-from dqshell.cluster.quorum import Member, Standing
-from dqshell.cluster.quorum_check import QuorumCheckStep, is_needed
-from dqshell.cluster.rolling.schedule import Schedule, foresee, order_nodes
+from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, is_needed
+from dqshell.cluster.maintenance.rolling.schedule import Schedule, foresee, order_nodes
+from dqshell.cluster.status.quorum import Member, Standing
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Refused
 from tests.facts import Facts

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from dqshell import products
-from dqshell.cluster.node import Node, View
+from dqshell.cluster.status.node import Node, View
 from dqshell.driver.transport import Via
 from dqshell.errors import InterfaceError
 from tests.addresses import NOBODY, NOBODY_ELSE
@@ -77,7 +77,7 @@ def test_a_machine_that_may_bind_any_address_does_not_have_them_all(free_port):
     if subprocess.run([*isolated, "true"], capture_output=True, check=False).returncode:
         pytest.skip("this machine allows no network namespace")
     addresses = [HERE, f"127.0.0.2:{free_port}"]
-    code = f"from dqshell.cluster.this_machine import *; print(*map(is_on_this_machine, {addresses}))"
+    code = f"from dqshell.cluster.status.this_machine import *; print(*map(is_on_this_machine, {addresses}))"
     assert subprocess.check_output([*isolated, sys.executable, "-c", code], text=True) == "True False\n"
 
 

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster import transfer_guards
-from dqshell.cluster.handover import TransferPlan, hand_over
-from dqshell.cluster.probe import look
-from dqshell.cluster.target import Target
-from dqshell.cluster.transfer import consequence, move, plan
+from dqshell.cluster.leadership import transfer_guards
+from dqshell.cluster.leadership.handover import TransferPlan, hand_over
+from dqshell.cluster.leadership.transfer import consequence, move, plan
+from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
 from dqshell.errors import (
@@ -385,7 +385,7 @@ def test_the_time_without_a_leader_is_that_of_all_attempts(
         monkeypatch.undo()
         raise LeaderElsewhere("it was taken back", planned.leader.address, 2000.0)
 
-    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", taken_back)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.hand_over", taken_back)
     _, gap = carry(planned, Target(cluster.addresses, Network()), heard)
     assert len(retries(heard)) == 1
     assert gap is not None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster import transfer
+from dqshell.cluster.leadership import transfer
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.errors import PartlyDone, Refused
 from tests.cluster.verdicts.voters import Voters, address

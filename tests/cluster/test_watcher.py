@@ -6,8 +6,8 @@ from collections import Counter
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.probe import Watcher
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.probe import Watcher
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network
 from dqshell.driver.transport.dial import dial
 from tests.conftest import UNHURRIED_MS

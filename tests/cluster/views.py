@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dqshell.cluster.node import Node, View
+from dqshell.cluster.status.node import Node, View
 from dqshell.driver import VOTER, ServerInfo
 from dqshell.errors import NodeUnreachable
 

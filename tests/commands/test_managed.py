@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import products
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.operator import Operator
 from dqshell.driver import SPARE, VOTER, Network, Session
 from dqshell.errors import Refused

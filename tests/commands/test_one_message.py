@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster import probe
+from dqshell.cluster.status import probe
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
 from dqshell.errors import ConnectionLost, NoLeader, how_to_find_out

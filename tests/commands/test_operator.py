@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.operator import Operator
 from dqshell.driver import Network
 from tests.driver.nodes import leader_of

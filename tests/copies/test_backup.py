@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.target import Target
 from dqshell.copies.backup import back_up, verify
 from dqshell.copies.dump import dump
 from dqshell.datadir import soundness

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster import plan as plans
-from dqshell.cluster.plan import Plan
-from dqshell.cluster.quorum import Member
-from dqshell.cluster.remedy import remedy
+from dqshell.cluster.planning import plan as plans
+from dqshell.cluster.planning.plan import Plan
+from dqshell.cluster.planning.remedy import remedy
+from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, VOTER
 
 from ..cluster.every import led_clusters

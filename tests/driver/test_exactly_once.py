@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster.known_databases import has_database
-from dqshell.cluster.probe import look
+from dqshell.cluster.planning.known_databases import has_database
+from dqshell.cluster.status.probe import look
 from dqshell.driver import Limits, Network, Session
 from dqshell.driver.node.connection import Connection
 from dqshell.driver.routing.link import Link

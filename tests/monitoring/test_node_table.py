@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
 from dqshell.errors import NoLeader
 from dqshell.monitoring.node_table import show_nodes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.node import Node, View
+from dqshell.cluster.status.node import Node, View
 from dqshell.driver import SPARE, VOTER
 from dqshell.errors import NodeUnreachable
 from dqshell.monitoring.screen import sparkline

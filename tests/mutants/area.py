@@ -3,7 +3,7 @@
 Each module in areas/ has a dictionary AREAS. The file NAME.txt beside it lists the equivalent mutants of the area NAME:
 the path of a source file, below it the names of its mutants as they are printed, and below each group the reason.
 
-    dqshell/cluster/quorum.py
+    dqshell/cluster/status/quorum.py
       Standing.works: self.tolerates >= 0 -> self.tolerates > -1
         # It is an integer.
 """

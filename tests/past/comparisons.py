@@ -22,8 +22,8 @@ from threading import Event, Thread
 from time import monotonic, sleep
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.lookup import connect_to_leader
-from dqshell.cluster.target import Target
+from dqshell.cluster.status.lookup import connect_to_leader
+from dqshell.cluster.status.target import Target
 from dqshell.compare.comparison import Comparison
 from dqshell.compare.results import DIFFERS, SAME
 from dqshell.driver import Network, Session

@@ -9,9 +9,9 @@ import subprocess
 import pytest
 
 from dqshell import products
-from dqshell.cluster.node import Node, View
-from dqshell.cluster.product_health import judge
-from dqshell.cluster.product_members import Membership
+from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.product_health import judge
+from dqshell.cluster.status.product_members import Membership
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.products.facts import Listed
 from tests.certificates import make

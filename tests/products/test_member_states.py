@@ -5,15 +5,16 @@ import time
 import pytest
 
 from dqshell import products
-from dqshell.cluster import product_members, reboot_gate
-from dqshell.cluster.administrator import Administrator
-from dqshell.cluster.choice import best_leader
-from dqshell.cluster.kept_connections import reusing_connections
-from dqshell.cluster.policy import Policy
-from dqshell.cluster.probe import Poller
-from dqshell.cluster.quorum import DRAINED_WEIGHT
-from dqshell.cluster.quorum_check import in_turn
-from dqshell.cluster.target import Target
+from dqshell.cluster.leadership.quorum_check import in_turn
+from dqshell.cluster.maintenance import reboot_gate
+from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.planning.choice import best_leader
+from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status import product_members
+from dqshell.cluster.status.kept_connections import reusing_connections
+from dqshell.cluster.status.probe import Poller
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network
 from dqshell.driver.routing.databases import exists
 from dqshell.errors import Refused

@@ -5,7 +5,7 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.node import Node, View
+from dqshell.cluster.status.node import Node, View
 from dqshell.driver import Session
 from dqshell.errors import NodeUnreachable
 from dqshell.repl.appearance import forgotten, toolbar

@@ -7,19 +7,21 @@ from time import time
 
 import click
 
-from ...cluster import drain as draining
-from ...cluster import drains, quorum_check, reboot_gate
-from ...cluster import plan as plans
-from ...cluster.administrator import still_present
-from ...cluster.catch_up import about_test_write, why_unsafe
-from ...cluster.drain_marker import DrainMarker
-from ...cluster.drains import DrainRecord
-from ...cluster.known_databases import is_there
-from ...cluster.plan import AssignStep, Members, Plan
-from ...cluster.quorum import Member, Standing
-from ...cluster.rolling.resume import give_up, stopped_at
-from ...cluster.rolling.state import Phase, RunState, is_running
-from ...cluster.undrain import Undrain, wait_until_back
+from ...cluster.leadership import quorum_check
+from ...cluster.maintenance import drain as draining
+from ...cluster.maintenance import reboot_gate
+from ...cluster.maintenance.rolling.resume import give_up, stopped_at
+from ...cluster.maintenance.rolling.state import Phase, RunState, is_running
+from ...cluster.maintenance.undrain import Undrain, wait_until_back
+from ...cluster.membership.administrator import still_present
+from ...cluster.planning import drain_records
+from ...cluster.planning import plan as plans
+from ...cluster.planning.drain_records import DrainRecord
+from ...cluster.planning.known_databases import is_there
+from ...cluster.planning.plan import AssignStep, Members, Plan
+from ...cluster.readiness.catch_up import about_test_write, why_unsafe
+from ...cluster.status.drain_marker import DrainMarker
+from ...cluster.status.quorum import Member, Standing
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...errors import ConfigurationError, Error, Refused
 from ...system.shell_command import shell_command
@@ -226,7 +228,7 @@ def _result_of(operator: Operator, back: Undrain) -> str:
 
 def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member], stopped: RunState | None) -> Undrain:
     """Wait until the node is back, unless this is a dry run. Raises Error if its former role is unknown."""
-    record = drains.find(node, members)
+    record = drain_records.find(node, members)
     if node.marker is not None and node.marker.is_rolling and stopped is None and not operator.force:
         _refuse_during_rolling_restart(node, members, record)
     if record is None and node.role != VOTER and not node.is_managed and stopped is None:

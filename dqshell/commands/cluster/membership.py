@@ -8,13 +8,13 @@ from functools import partial
 
 import click
 
-from ...cluster import drains
-from ...cluster import plan as plans
-from ...cluster import transfer as moving
-from ...cluster.lookup import find_node
-from ...cluster.node import Node, View
-from ...cluster.probe import look
-from ...cluster.quorum import DRAINED_WEIGHT, Member
+from ...cluster.leadership import transfer as moving
+from ...cluster.planning import drain_records
+from ...cluster.planning import plan as plans
+from ...cluster.status.lookup import find_node
+from ...cluster.status.node import Node, View
+from ...cluster.status.probe import look
+from ...cluster.status.quorum import DRAINED_WEIGHT, Member
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError, Refused
@@ -192,7 +192,7 @@ def _forget_drain(operator: Operator, node: Member) -> None:
     """Forget that the node was drained, so that it counts normally if it is added again."""
     if node.weight == DRAINED_WEIGHT:
         operator.weigh(node, 0)
-    drains.forget(node)
+    drain_records.forget(node)
 
 
 @click.command(cls=Command, changes=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from ...cluster.lookup import connect_to_leader, look_briefly
+from ...cluster.status.lookup import connect_to_leader, look_briefly
 from ...config.schema import MILLISECONDS, number
 from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused
 from ...monitoring.node_table import show_nodes, unconfirmed, why_no_leader
@@ -81,7 +81,7 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> Result:
     patient = wait is not None
     view = look_briefly(console, target)
     if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
-        from ...cluster.survey import survey
+        from ...cluster.status.survey import survey
 
         view = survey(target, console, patient)
     if view.leader is None and target.wait:

@@ -8,17 +8,17 @@ from functools import partial
 
 import click
 
-from ...cluster import quorum_check
-from ...cluster.catch_up import about_test_write
-from ...cluster.known_databases import is_there
-from ...cluster.plan import Members
-from ...cluster.quorum import Standing
-from ...cluster.rolling.options import Options
-from ...cluster.rolling.planner import look_at_all
-from ...cluster.rolling.report import NodeReport, NodeState
-from ...cluster.rolling.run import RollingRestart
-from ...cluster.rolling.state import only_run
-from ...cluster.transfer_guards import database_to_lock
+from ...cluster.leadership import quorum_check
+from ...cluster.leadership.transfer_guards import database_to_lock
+from ...cluster.maintenance.rolling.options import Options
+from ...cluster.maintenance.rolling.planner import look_at_all
+from ...cluster.maintenance.rolling.report import NodeReport, NodeState
+from ...cluster.maintenance.rolling.run import RollingRestart
+from ...cluster.maintenance.rolling.state import only_run
+from ...cluster.planning.known_databases import is_there
+from ...cluster.planning.plan import Members
+from ...cluster.readiness.catch_up import about_test_write
+from ...cluster.status.quorum import Standing
 from ...config.schema import SECONDS
 from ...driver import ROLE_NAMES, SPARE
 from ...errors import Cancelled, Error

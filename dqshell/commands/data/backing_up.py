@@ -9,7 +9,7 @@ from dataclasses import asdict
 from functools import partial
 from typing import NamedTuple
 
-from ...cluster.lookup import find_node
+from ...cluster.status.lookup import find_node
 from ...copies.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
 from ...copies.dump import CopyOptions
 from ...copies.obstacles import ONLY_A_PART, find_obstacle, tables_in

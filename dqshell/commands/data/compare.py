@@ -8,7 +8,7 @@ from functools import partial
 
 import click
 
-from ...cluster.lookup import connect_to_leader
+from ...cluster.status.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
 
-from ...cluster.lookup import connect_to_leader, find_node
-from ...cluster.target import Target
+from ...cluster.status.lookup import connect_to_leader, find_node
+from ...cluster.status.target import Target
 from ...copies.dump import CopyOptions, dump
 from ...driver import Connection
 from ...errors import ConnectionDropped, NotLeader, ReadCutOff

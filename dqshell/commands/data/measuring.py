@@ -9,7 +9,7 @@ from dataclasses import replace
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from ...cluster.target import Target
+from ...cluster.status.target import Target
 from ...copies.backup import back_up
 from ...copies.dump import CopyOptions, NotSafe, dump
 from ...datadir.page_file import open_database

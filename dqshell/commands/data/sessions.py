@@ -6,7 +6,7 @@ from time import localtime, strftime
 
 import click
 
-from ...cluster.target import Target
+from ...cluster.status.target import Target
 from ...config.schema import number
 from ...driver.sessions.exactly_once.in_doubt import describe, settle_later
 from ...driver.sessions.exactly_once.journal import Doubt

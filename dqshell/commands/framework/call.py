@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Protocol
 
-from ...cluster.target import Target
+from ...cluster.status.target import Target
 from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
@@ -25,7 +25,7 @@ from .parsing import Command, Values, read
 from .result import Result
 
 if TYPE_CHECKING:
-    from ...cluster.policy import Policy
+    from ...cluster.planning.policy import Policy
     from ...config.file import ConfigFile
     from ...driver import Session
     from ...driver.sessions.exactly_once.journal import Journal

@@ -23,7 +23,7 @@ class Action(Enum):
 
 _WRITING = {Action.LOCK, Action.WRITE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # the lock lets a running write end first
-_CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/catch_up.py
+_CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
 _DRAINING = {*_HANDING_OVER, Action.WEIGHT, Action.ROLE}
 
 # A command that is missing here only reads. An entry with an option holds instead of the command's own. With --dry-run,

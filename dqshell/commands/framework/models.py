@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ... import products
-from ...cluster.product_members import tables_of, tables_sql
-from ...cluster.target import Target
+from ...cluster.status.product_members import tables_of, tables_sql
+from ...cluster.status.target import Target
 from ...driver import Session
 from ...errors import InterfaceError
 from ...output.console import Console

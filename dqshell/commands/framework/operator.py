@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ...cluster import quorum_check
-from ...cluster.administrator import Administrator, still_present
-from ...cluster.node import View
-from ...cluster.plan import Members, Plan
-from ...cluster.policy import Policy
-from ...cluster.quorum import Member, Standing
-from ...cluster.remedy import remedy
-from ...cluster.target import Target
-from ...cluster.transfer import consequence
-from ...cluster.transfer_guards import must_not_lead_again
+from ...cluster.leadership import quorum_check
+from ...cluster.leadership.transfer import consequence
+from ...cluster.leadership.transfer_guards import must_not_lead_again
+from ...cluster.membership.administrator import Administrator, still_present
+from ...cluster.planning.plan import Members, Plan
+from ...cluster.planning.policy import Policy
+from ...cluster.planning.remedy import remedy
+from ...cluster.status.node import View
+from ...cluster.status.quorum import Member, Standing
+from ...cluster.status.target import Target
 from ...config import settings
 from ...config.settings import ChosenSettings
 from ...driver import SPARE, VOTER, role_name
@@ -30,7 +30,7 @@ from ...output.console import Console
 from .result import Result, Row
 
 if TYPE_CHECKING:
-    from ...cluster.product_members import Membership
+    from ...cluster.status.product_members import Membership
     from ...products import Product
 
 no_proof_option = click.option(
@@ -225,7 +225,7 @@ class Operator(Administrator):
             self.console.notice(f"{found.product.title} will take this back within seconds: {why}")
 
     def _membership(self) -> Membership:
-        from ...cluster import product_members  # all products take long to import, and Tab needs none
+        from ...cluster.status import product_members  # all products take long to import, and Tab needs none
 
         if not self.view.nodes:
             self.survey()

@@ -11,8 +11,8 @@ from typing import NamedTuple
 import click
 
 from ... import products
-from ...cluster.health import GREEN, Health
-from ...cluster.lookup import look_at_all
+from ...cluster.status.health import GREEN, Health
+from ...cluster.status.lookup import look_at_all
 from ...config import settings
 from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, ExitCode

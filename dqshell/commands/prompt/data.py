@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from ...cluster.target import Target
+from ...cluster.status.target import Target
 from ...errors import InterfaceError, Refused
 from ...output.output_file import OutputFile
 from ...render.settings import Settings

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from time import strftime
 
-from ...cluster.target import Target
+from ...cluster.status.target import Target
 from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
 from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ...sql.parameters import argument

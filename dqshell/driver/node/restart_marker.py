@@ -4,7 +4,7 @@ A node has a weight, which it keeps only in memory. So a mark in the weight is s
 exactly when the node restarts. Applications prefer light nodes as voters, which suits a marked one.
 
     high 11 bits  the restart marker
-    low 53 bits   the node's real weight, or a drain marker in its place (see cluster/drain_marker.py)
+    low 53 bits   the node's real weight, or a drain marker in its place (see cluster/status/drain_marker.py)
 """
 
 from __future__ import annotations

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
-from dqshell.cluster import catch_up as module
-from dqshell.cluster.catch_up import NoTestWrite, wait_until_caught_up, why_unsafe
-from dqshell.cluster.target import Target
+from dqshell.cluster.readiness import catch_up as module
+from dqshell.cluster.readiness.catch_up import NoTestWrite, wait_until_caught_up, why_unsafe
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.wire.files import FileEnd, FileStart

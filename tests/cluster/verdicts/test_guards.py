@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.known_databases import has_database, known_databases
-from dqshell.cluster.policy import Policy
-from dqshell.cluster.target import Target
-from dqshell.cluster.transfer_guards import between_writes, database_to_lock, is_stuck, must_not_lead_again
-from dqshell.cluster.write_probe import prove_write
+from dqshell.cluster.leadership.transfer_guards import between_writes, database_to_lock, is_stuck, must_not_lead_again
+from dqshell.cluster.planning.known_databases import has_database, known_databases
+from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.readiness.write_probe import prove_write
+from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import KINDS

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster import plan as plans
-from dqshell.cluster.drains import DrainRecord
-from dqshell.cluster.quorum import Member
-from dqshell.cluster.undrain import Undrain
+from dqshell.cluster.maintenance.undrain import Undrain
+from dqshell.cluster.planning import plan as plans
+from dqshell.cluster.planning.drain_records import DrainRecord
+from dqshell.cluster.status.quorum import Member
 
 ROLES = "vbs"  # voter, stand-by, spare
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
-from dqshell.cluster.quorum import Member, Standing
-from dqshell.cluster.quorum_check import QuorumCheckStep, in_turn, is_needed, why_impossible, with_check
+from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, in_turn, is_needed, why_impossible, with_check
+from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
+from dqshell.cluster.status.quorum import Member, Standing
 from dqshell.driver import SPARE, STANDBY, VOTER
 from tests.cluster.verdicts.voters import address, number_of
 from tests.facts import Facts

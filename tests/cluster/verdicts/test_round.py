@@ -8,9 +8,9 @@ from itertools import combinations, permutations
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.handover import CHECK_THE_NETWORK, likely_causes
-from dqshell.cluster.leadership_round import LONG_REST, SHORT_REST
-from dqshell.cluster.quorum_check import check_all
+from dqshell.cluster.leadership.leadership_round import LONG_REST, SHORT_REST
+from dqshell.cluster.leadership.quorum_check import check_all
+from dqshell.cluster.status.findings import CHECK_THE_NETWORK, likely_causes
 from dqshell.driver.node.restart_marker import RestartMark
 from tests.cluster.verdicts.voters import Voters, address, number_of
 from tests.driver.simulated import N1, N2, N3, N4, N5, NEWEST, V1_18_2
@@ -131,7 +131,7 @@ def test_an_interrupt_or_a_missing_leader_ends_the_check_without_a_verdict(sim, 
         raise error
 
     cluster = cluster_of(5)
-    monkeypatch.setattr("dqshell.cluster.transfer.move", move)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.move", move)
     with pytest.raises(type(error)):
         cluster.check(5)
     assert sim.told.waits[-1] == ""
@@ -201,7 +201,7 @@ def test_a_leader_that_serves_nobody_does_not_count(cluster_of, monkeypatch):
         raise errors.Refused("it served no client")
 
     cluster = cluster_of(3)
-    monkeypatch.setattr("dqshell.cluster.transfer.move", lead_and_hang)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.move", lead_and_hang)
     assert set(cluster.check_all(2).failed) == {N2}
 
 
@@ -215,7 +215,7 @@ def test_a_voter_that_has_led_no_longer_counts_if_it_fails_on_its_return(cluster
     cluster = cluster_of(3)
     cluster.prefer(1)
     cluster.errors[1] = DOES_NOT_TAKE_OVER
-    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", hand_over)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.hand_over", hand_over)
     assert cluster.check(3).reason == Facts(N1)
 
 
@@ -311,14 +311,14 @@ def test_a_first_leader_that_an_election_has_deposed_gets_no_credit_for_an_earli
     cluster.instead[2] = [1]  # promptly, but 1 is elected again
 
     def refuse_the_next(*arguments):
-        monkeypatch.setattr("dqshell.cluster.transfer.plan", depose)
+        monkeypatch.setattr("dqshell.cluster.leadership.transfer.plan", depose)
         return cluster.hand_over(*arguments)
 
     def depose(*_arguments):
         cluster.leader = 3
         raise errors.Refused("cannot lead")
 
-    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", refuse_the_next)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.hand_over", refuse_the_next)
     assert set(cluster.check_all(2).heard) == {N3}
 
 
@@ -389,7 +389,7 @@ def test_one_late_answer_does_not_make_a_node_distant(cluster_of, monkeypatch):
         cluster.latencies[2] = 50.0
         return cluster.hand_over(*arguments)
 
-    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", then_late)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.hand_over", then_late)
     assert (cluster.check(3), cluster.asked) == (None, [2])
 
 
@@ -447,7 +447,7 @@ def test_the_leadership_does_not_return_to_a_node_that_needs_a_restart(sim, clus
         cluster.marks[1] = RestartMark.LOST_COMMIT
         return cluster.hand_over(*arguments)
 
-    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", then_marked)
+    monkeypatch.setattr("dqshell.cluster.leadership.transfer.hand_over", then_marked)
     assert (cluster.check(3), cluster.asked, sim.told.notices) == (None, [2], [])
 
 

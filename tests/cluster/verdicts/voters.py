@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from dqshell.cluster import transfer
-from dqshell.cluster.plan import drain
-from dqshell.cluster.policy import Policy
-from dqshell.cluster.quorum import DRAINED_WEIGHT
-from dqshell.cluster.quorum_check import QuorumCheckStep, check_all, check_without, with_check
-from dqshell.cluster.survey import PatientPoller
-from dqshell.cluster.target import Target
+from dqshell.cluster.leadership import transfer
+from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, check_all, check_without, with_check
+from dqshell.cluster.planning.plan import drain
+from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.survey import PatientPoller
+from dqshell.cluster.status.target import Target
 from dqshell.errors import Refused
 from tests.cluster.views import voters
 from tests.driver.simulated import V1_18_2
@@ -21,9 +21,9 @@ from tests.driver.simulated import V1_18_2
 if TYPE_CHECKING:
     import pytest
 
-    from dqshell.cluster.findings import Findings
-    from dqshell.cluster.handover import TransferPlan
-    from dqshell.cluster.node import View
+    from dqshell.cluster.leadership.handover import TransferPlan
+    from dqshell.cluster.status.findings import Findings
+    from dqshell.cluster.status.node import View
     from dqshell.driver.node.restart_marker import RestartMark
     from dqshell.errors import Error
     from tests.driver.simulated import SimulatedCluster

@@ -1,0 +1,1 @@
+"""Move the leadership, and use that to prove which voters can commit together."""

@@ -1,0 +1,186 @@
+"""Ask the leader once to hand over, and watch where the leadership goes."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from dataclasses import dataclass
+from time import monotonic
+
+from ...driver import Connection, Listener, ServerInfo
+from ...driver.quirks.releases import KEEPS_TRANSACTIONS, identify
+from ...errors import (
+    Abandoned,
+    AdministrationFailed,
+    Cancelled,
+    Error,
+    LeaderElsewhere,
+    OutcomeUnknown,
+    Refused,
+    TimedOut,
+)
+from ...system.interrupts import sleep
+from ...system.log import Logger
+from ..planning.policy import Policy
+from ..status.findings import CHECK_THE_NETWORK, likely_causes
+from ..status.node import Node, View
+from ..status.probe import Watcher, once_led
+from ..status.target import Target
+from .transfer_guards import between_writes, database_to_lock
+
+_log = Logger(__name__)
+
+_POLL = 0.002  # seconds between two questions to the same node
+_SETTLED = 0.3  # seconds after which an unchanged answer is final
+_ELECTED = 3.0  # seconds in which the leadership may still move after a failed request
+_INFORMED = 2.0  # seconds for the new leader to learn the members
+_NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
+
+
+@dataclass(eq=False)
+class TransferPlan:
+    """A possible transfer from `leader` to `next_leader`.
+
+    is_guarded  it must only happen from this leader
+    objection   why `next_leader` should not lead, such as "is evacuated"; "" if nothing speaks against it
+    took        the milliseconds after which the leader reported success, once it has
+    """
+
+    view: View
+    leader: Node
+    next_leader: Node
+    is_guarded: bool = False
+    objection: str = ""
+    took: float | None = None
+
+    @property
+    def is_done(self) -> bool:
+        return self.leader is self.next_leader
+
+    def __str__(self) -> str:
+        text = f"leadership moves from {self.leader.address} to {self.next_leader.address}"
+        if self.objection:
+            return f"{text}, which {self.objection}"
+        return text
+
+
+def hand_over(
+    plan: TransferPlan, target: Target, listener: Listener | None = None, policy: Policy | None = None
+) -> float | None:
+    """Send the request, then wait until the new leader and a majority of the voters say that it leads.
+
+    Returns the milliseconds from the request until it led; None if the request failed, and it leads all the same.
+
+    First, the node has up to 2 s to learn the members. Everything after that may take `target.wait` seconds.
+
+    Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), Abandoned
+    (interrupted after the request), and errors from the connection to the leader before the request.
+    """
+    if plan.is_done:
+        return 0.0
+    policy = policy or Policy()
+    old, new = plan.leader.address, plan.next_leader.address
+    database = database_to_lock(plan.view, target.network, policy)
+    with target.network.connect(old) as connection:
+        is_lost_for_good = identify(connection).may(KEEPS_TRANSACTIONS)
+        _wait_until_informed(new, connection.cluster(), target)
+        with ExitStack() as write_lock:
+            write_lock.enter_context(between_writes(old, database, target.network, listener or Listener()))
+            begun = monotonic()
+            try:
+                refusal = _request(plan, connection, target.wait)
+                write_lock.close()
+                if is_lost_for_good and not isinstance(refusal, AdministrationFailed):
+                    policy.former_leaders.add(old)
+                gap = _wait_until_it_leads(plan, target, begun, refusal)
+            except Cancelled:
+                raise Abandoned(
+                    f"interrupted: {old} was asked to hand the leadership to {new}",
+                    advice="It may still do so: check the nodes.",
+                ) from None
+    _log.info("%s leads after %.0f ms, and a majority of the voters confirms it", new, gap)
+    return gap if refusal is None else None
+
+
+def _request(plan: TransferPlan, connection: Connection, timeout: float) -> OutcomeUnknown | None:
+    """Ask the leader to hand over. Returns its error if the leadership may move all the same: old servers may even
+    crash after they have handed it over."""
+    assert plan.next_leader.id is not None  # voters always have an id
+    _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
+    begun = monotonic()
+    try:
+        connection.transfer(plan.next_leader.id, timeout)
+    except OutcomeUnknown as error:
+        _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
+        if error.reason == _NO_VOTER:
+            raise Refused(f"{plan.next_leader.address} is no longer a voter, and only a voter can lead") from None
+        return error
+    plan.took = (monotonic() - begun) * 1000
+    return None
+
+
+def _wait_until_informed(address: str, members: list[ServerInfo], target: Target) -> None:
+    """Wait until the node at `address` lists the same members.
+
+    If it takes the leadership while it stores a change of them, it leads without that change, although the other nodes
+    have it, permanently (libraft before 0.18, appendFollowerCb).
+    """
+    wait = min(target.wait, _INFORMED)
+    end = monotonic() + wait
+    try:
+        with target.network.connect(address, wait) as connection:
+            while connection.cluster() != members and monotonic() < end:
+                sleep(_POLL)
+    except Error:
+        pass  # the request itself will show any other problem
+
+
+def _wait_until_it_leads(plan: TransferPlan, target: Target, begun: float, refusal: OutcomeUnknown | None) -> float:
+    """Wait until a majority names the new leader. Returns the milliseconds until it led.
+
+    `refusal`: the old leader's error, if any. Even then, the leadership may move.
+    """
+    wanted = plan.next_leader.address
+    is_denied = isinstance(refusal, AdministrationFailed)
+    end = begun + target.wait
+    if refusal is not None:
+        end = monotonic() + min(target.wait, _ELECTED)
+    leader = ""
+    since = begun  # when `leader` was first seen to lead
+    with Watcher(target, interval=1.0) as watcher:
+        while True:
+            view = watcher.look(once_led())
+            now = view.leader.address if view.leader else ""
+            if now != leader:
+                leader = now
+                since = monotonic()
+            gap = (since - begun) * 1000
+            if view.leader_is_confirmed and leader == wanted:
+                return gap
+            if view.leader_is_confirmed and monotonic() - since > _SETTLED and not is_denied:
+                raise _went_elsewhere(plan, leader, gap)
+            if monotonic() > end:
+                raise _did_not_arrive(plan, view, target.wait, refusal)
+            sleep(_POLL)
+
+
+def _went_elsewhere(plan: TransferPlan, leader: str, gap: float) -> LeaderElsewhere:
+    message = f"{plan.leader.address} gave up the leadership, and {leader} took it"
+    if leader != plan.leader.address:
+        message += f", not {plan.next_leader.address}"
+    return LeaderElsewhere(message, leader, gap)
+
+
+def _did_not_arrive(plan: TransferPlan, view: View, wait: float, refusal: OutcomeUnknown | None) -> Error:
+    old, wanted = plan.leader.address, plan.next_leader.address
+    if refusal is None:
+        silent = [node.address for node in view.voters if node.named_leader != wanted]
+        return TimedOut(
+            f"after {wait:g} s these voters have not confirmed that {wanted} leads: {', '.join(silent)}",
+            advice=f"The request was sent. Check the nodes to see which one leads. {CHECK_THE_NETWORK}",
+        )
+    did_not = "did not" if isinstance(refusal, AdministrationFailed) else "did not say that it would"
+    return AdministrationFailed(
+        f"{old} {did_not} transfer the leadership: {refusal.message}",
+        node=old,
+        advice=f"{likely_causes(wanted)} {AdministrationFailed.advice}",
+    )

@@ -1,0 +1,185 @@
+"""Pass the leadership from voter to voter, and note who hears whom. quorum_check.py explains what that shows."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from math import inf
+from time import monotonic
+
+from ...driver import Listener
+from ...driver.quirks.releases import MIXES_PAGES, identify
+from ...errors import (
+    Abandoned,
+    Error,
+    Interrupted,
+    LeaderElsewhere,
+    NoLeader,
+    TimedOut,
+)
+from ...system.interrupts import sleep
+from ...system.log import Logger
+from ..planning.choice import leader_class
+from ..planning.policy import FORMER_LEADER, Policy
+from ..status.findings import Findings
+from ..status.node import View
+from ..status.quorum import Member
+from ..status.survey import PatientPoller
+from ..status.target import Target
+from . import transfer
+from .handover import TransferPlan
+
+_log = Logger(__name__)
+
+# Seconds between two transfers. In the short rest, waiting writers get their turn. The long one is for clusters whose
+# nodes are restarted: a follower may lose its first answers to a new leader on a connection from before a restart. It
+# gets another chance with each heartbeat, twice a second, and until then a transfer to it would stop the writes.
+SHORT_REST = 0.25
+LONG_REST = 2.0
+
+_PROMPT = 50.0  # milliseconds; a transfer takes a few, and an election comes after thousands
+_SLOW = 500.0  # milliseconds that a transfer may take on a busy machine
+
+
+class LeadershipRound:
+    """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader.
+
+    `is_given_up`: a transfer has left the cluster without a leader, so no further one is tried.
+    """
+
+    def __init__(
+        self, findings: Findings, target: Target, listener: Listener, policy: Policy, rest: float = SHORT_REST
+    ) -> None:
+        self.findings = findings
+        self.is_given_up = False
+        self._target = target
+        self._listener = listener
+        self._policy = policy
+        self._rest = rest
+        self._view = View([])
+        self._last_transfer: TransferPlan | None = None
+        self._checked_before = set(findings.heard)
+        self._latencies: dict[str, float] = {}  # the lowest of all looks; a single one may have been delayed
+
+    def pass_around(self, wanted: Callable[[], Sequence[str]]) -> None:
+        """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
+        findings = self.findings
+        deadline = monotonic() + self._target.wait
+        tried: set[str] = set()
+        self._look()
+        while not self.is_given_up:
+            waiting = [one for one in wanted() if one not in findings.heard and one not in findings.failed]
+            if not waiting:
+                return
+            next_leader = waiting[0]
+            # A node needs another try only if somebody moves the leadership away before we have seen it lead.
+            if next_leader in tried and monotonic() > deadline:
+                findings.failed[next_leader] = Error(
+                    f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from it",
+                    advice="Find out which program or person transfers the leadership.",
+                )
+                continue
+            tried.add(next_leader)
+            self._move_to(next_leader)
+
+    def end_on_best(self, candidates: Collection[str], by_class: bool = True) -> None:
+        """Move the leadership back to one of the `candidates` that has led, if that is worth an election: because more
+        voters hear it, or because it is of a better class (see choice.leader_class)."""
+        members = self._members()
+        heard = self.findings.heard
+
+        def rank(member: Member) -> tuple[object, ...]:
+            followers = len(heard.get(member.address, ()))
+            if not by_class or member.drained:
+                return -followers, member.drained
+            # That it has led is no reason to take the leadership from a node, but decides below whether it may return.
+            unbiased = member.changed(avoided="") if member.avoided == FORMER_LEADER else member
+            return -followers, False, leader_class(unbiased, members)
+
+        leader = next(member for member in members if member.leads)
+        able = [one for one in members if one.address in candidates and one.address in heard and not one.needs_restart]
+        better = sorted((one for one in able if rank(one) < rank(leader)), key=rank)
+        best = next((one for one in better if not one.avoided), None)
+        if best is not None:
+            self._move_to(best.address)
+        elif better:
+            self._listener.notice(f"the leadership stays on {leader.address}: {better[0].address} {better[0].avoided}")
+
+    def _members(self) -> list[Member]:
+        return [one.changed(latency=self._latencies.get(one.address)) for one in self._policy.members(self._view)]
+
+    def _look(self) -> None:
+        """Note who leads, and who names that node."""
+        findings = self.findings
+        view = self._view = PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()
+        assert view.leader is not None
+        leader = view.leader.address
+        for node in view.nodes:
+            if node.latency is not None:
+                self._latencies[node.address] = min(node.latency, self._latencies.get(node.address, inf))
+        if findings.leaders and not findings.has_moved and leader != findings.leader:
+            self._judge_first_leader()
+        findings.leaders.append(leader)
+        if not view.leader.restart_reason:
+            findings.failed.pop(leader, None)  # it has led after all
+        findings.heard[leader] = {node.address for node in view.voters if node.named_leader == leader}
+        _log.info("quorum check: %s leads, and is followed by %s", leader, sorted(findings.heard[leader] - {leader}))
+
+    def _move_to(self, address: str) -> None:
+        """Move the leadership, or note why that fails. Then look again."""
+        if self.findings.has_moved:
+            sleep(self._rest)
+        self._listener.waiting(f"moving the leadership to {address}")
+        self._last_transfer = None
+        try:
+            self._last_transfer = transfer.plan(self._view, address)
+            transfer.move(
+                self._last_transfer,
+                self._target,
+                self._listener,
+                anywhere=False,
+                policy=self._policy,
+                one_election=True,
+            )
+        except (Abandoned, Interrupted, NoLeader):
+            raise
+        except Error as error:
+            _log.info("quorum check: %s could not take the leadership: %s", address, type(error).__name__)
+            self.findings.failed[address] = error
+            self.is_given_up = isinstance(error, (LeaderElsewhere, TimedOut))
+        finally:
+            self._listener.waiting("")
+        try:
+            self._look()
+        except NoLeader as error:
+            if not self.is_given_up:
+                raise
+            raise error.amended(detail=f"{address} was not elected", advice=self.findings.advice(address)) from None
+
+    def _judge_first_leader(self) -> None:
+        """Forget that the first leader has led, unless it has handed over promptly."""
+        first = self.findings.leaders[0]
+        delay = self._delay_of_last_transfer()
+        # A node that has passed an earlier check was in order until moments ago, or the others would not name it.
+        if delay < _PROMPT or (delay < _SLOW and first in self._checked_before):
+            return
+        try:
+            with self._target.network.connect(first) as connection:
+                must_not_return = identify(connection).may(MIXES_PAGES)
+        except Error as error:
+            self.findings.failed[first] = error
+        else:
+            if must_not_return and delay < _SLOW:
+                return  # it gets no second chance, so a busy machine must not be enough to fail it
+            if must_not_return:
+                reason = "it did not hand over promptly, and on dqlite 1.18.2 must not lead again so soon"
+                self.findings.failed[first] = Error(reason)
+        _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
+        del self.findings.heard[first]
+        self._listener.notice(f"{first} did not hand over promptly, so it passes the check only if it leads again")
+
+    def _delay_of_last_transfer(self) -> float:
+        """The milliseconds that the leader took to hand over, less the time on the network."""
+        last = self._last_transfer
+        if last is None or last.took is None:
+            return inf
+        return last.took - 3 * (last.leader.latency or 0.0)

@@ -1,0 +1,252 @@
+"""The quorum check: prove that voters can commit together, by passing the leadership from one to the next.
+
+A voter that names the leader may still be useless: it may lag behind, or be unable to connect to the others. No request
+shows that. But two things can be seen from outside:
+
+    a node leads               it has every committed change, or it would not have been elected
+    another node names it      the leader's connection to that node works; each direction has its own connection
+
+So voters that have led in turn, and have all named each other, are up to date and connected in both directions. A
+majority of them can commit alone. That takes one transfer with three voters, and two with five.
+
+Voters go on naming a leader for some seconds after it has fallen mute. So the first leader counts only if it hands over
+promptly. If not, an election may have done that, and the node has to lead again. On dqlite 1.18.2, that would endanger
+the data (see releases.MIXES_PAGES), so there it does not count.
+
+A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
+others who made the old majority make the new one. And they have to commit the change without that node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from itertools import combinations
+
+from ...driver import VOTER, Listener
+from ...errors import Refused
+from ...system.log import Logger
+from ...wording import joined, listed
+from ..planning.choice import leader_class, possible_leaders
+from ..planning.plan import AssignStep, Members, Plan, TransferStep
+from ..planning.policy import Policy
+from ..status.findings import CHECK_THE_NETWORK, Findings
+from ..status.quorum import Member, majority
+from ..status.target import Target
+from .leadership_round import LONG_REST, SHORT_REST, LeadershipRound
+
+_log = Logger(__name__)
+
+
+class QuorumCheckStep(TransferStep):
+    """Check that `needed` of the `candidates` can commit without `node`. They lead in turn, so `node` does not lead
+    afterwards. Those beyond the needed ones stand in if one fails.
+
+    earlier    for nodes that have led in earlier checks, the voters that named them; they need not lead again. None if
+               this is no series of checks. In a series, the leadership does not return to a better voter after each
+    return_to  the better voter that gets the leadership back in the end, if there is one
+    findings   what the check has shown, once it has run
+    failure    why it failed, if it did
+    """
+
+    def __init__(
+        self,
+        node: Member,
+        candidates: Members,
+        needed: int,
+        earlier: Mapping[str, set[str]] | None = None,
+        return_to: Member | None = None,
+    ) -> None:
+        self.node = node
+        self.candidates = list(candidates)
+        self.needed = needed
+        self.earlier = earlier
+        self.findings = Findings(dict(earlier or {}))
+        self.failure = ""
+        group = self.candidates[:needed]
+        self._in_turn = [one for one in group if not one.leads and one.address not in self.findings.heard]
+        if return_to is not None:
+            self._in_turn.append(return_to)
+        last = self._in_turn[-1] if self._in_turn else group[0]
+        super().__init__(last.id, last.address, node.id)
+
+    def __str__(self) -> str:
+        names = listed([one.address for one in self.candidates[: self.needed]])
+        text = f"check that {names} can commit without {self.node.address}"
+        if not self.next_leaders:
+            return f"{text}: they have led in earlier steps"
+        return f"{text}: move the leadership to {', then to '.join(self.next_leaders)}"
+
+    @property
+    def next_leaders(self) -> list[str]:
+        return [one.address for one in self._in_turn]
+
+
+def is_needed(plan: Plan, node: Member) -> bool:
+    """Whether a plan that gives up `node` relies on voters that nothing has checked."""
+    if node.role != VOTER:
+        return False
+    at = _loses_vote(plan, node)
+    keeps_vote = at == len(plan.steps)
+    voters = [one for one in plan.states[at] if one.role == VOTER]
+    # A drained voter may help to commit the change, and go down afterwards.
+    counts_on_drained = any(one.drained for one in voters if one.id != node.id)
+    return keeps_vote or len(voters) % 2 == 1 or counts_on_drained
+
+
+def with_check(
+    plan: Plan,
+    node: Member,
+    *,
+    may_return: bool = True,
+    earlier: Mapping[str, set[str]] | None = None,
+    order: Sequence[str] = (),
+) -> Plan | None:
+    """The plan with a check before `node` loses its vote, or else before it goes down; None if too few voters can
+    take part.
+
+    `may_return`: a node may lead again without a restart. `earlier`: see QuorumCheckStep. `order`: the addresses of
+    the voters that the check should rely on, the first ones most; by default, the best leaders.
+    """
+    vote_lost = _loses_vote(plan, node)
+    places = [vote_lost]
+    if plan.leaves is not None:
+        places.append(len(plan.steps))
+    for at in places:
+        steps_before = plan.steps[:at]
+        if at == vote_lost:  # the check moves the leadership itself, in time
+            steps_before = [step for step in steps_before if not isinstance(step, TransferStep)]
+        members = Plan(plan.before, steps_before).after
+        members_then = plan.states[min(at + 1, len(plan.steps))]
+        needed = majority(sum(one.role == VOTER for one in members_then))
+        candidates = _candidates(members, node, needed, earlier or {}, order)
+        if len(candidates) < needed:
+            continue
+        return_to = None
+        if may_return and earlier is None:
+            return_to = _better_than_last(candidates[:needed], members)
+        check = QuorumCheckStep(node, candidates, needed, earlier, return_to)
+        return Plan(plan.before, [*steps_before, check, *plan.steps[at:]], plan.leaves, plan.again)
+    return None
+
+
+def why_impossible(members: Members, node: Member) -> str:
+    """Why too few voters can take part in a check without `node`."""
+    others = [one for one in members if one.role == VOTER and one.id != node.id and not one.leads]
+    avoided = [f"{one.address} {one.avoided}" for one in others if one.avoided]
+    if avoided:
+        return f"the check makes the other voters lead in turn, but {listed(avoided)}"
+    return "too many voters are offline, drained, or in need of a restart"
+
+
+def _loses_vote(plan: Plan, node: Member) -> int:
+    """The index of the step that takes the node's vote; the number of steps if it keeps it."""
+    found = (at for at, step in enumerate(plan.steps) if isinstance(step, AssignStep) and step.id == node.id)
+    return next(found, len(plan.steps))
+
+
+def _candidates(
+    members: Members, node: Member, needed: int, earlier: Mapping[str, set[str]], order: Sequence[str]
+) -> list[Member]:
+    """The voters that stay: those that need no transfer, then those that lead in turn, then those that may stand in."""
+
+    def stays(member: Member) -> bool:
+        return member.id != node.id and not member.drained
+
+    followers = [one for one in possible_leaders(members) if stays(one)]
+    if order:
+        followers.sort(key=lambda one: order.index(one.address))
+    have_led = [one for one in members if one.leads and stays(one)]
+    have_led += [one for one in followers if one.address in earlier]
+    others = [one for one in followers if one.address not in earlier and not one.avoided]
+    lacking = max(needed - len(have_led), 0)
+    # The best one leads last, so that it can keep the leadership.
+    return [*have_led, *reversed(others[:lacking]), *others[lacking:]]
+
+
+def _better_than_last(group: Members, members: Members) -> Member | None:
+    best = min(group, key=lambda one: leader_class(one, members))
+    if leader_class(best, members) < leader_class(group[-1], members):
+        return best
+    return None
+
+
+def check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
+    """Carry out the step, and say what it has proven. Raises Refused if it fails; NoLeader."""
+    findings = step.findings
+    is_in_series = step.earlier is not None
+    leadership = LeadershipRound(findings, target, listener, policy, LONG_REST if is_in_series else SHORT_REST)
+    leadership.pass_around(lambda: _best_group(step))
+    if _has_succeeded(step):
+        leadership.end_on_best(_best_group(step), by_class=not is_in_series)
+    if _has_succeeded(step):  # still, after that move
+        _log.info("the quorum check without %s has passed", step.node.address)
+        for address in findings.failed:
+            listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")
+        group = listed(_best_group(step))
+        return f"quorum check passed: {group} can commit without {step.node.address}; {findings.leader} leads"
+    _log.info("the quorum check without %s has failed", step.node.address)
+    # Moving back shows nothing new, and must not hide what was found.
+    problems = _problems(step)
+    if not leadership.is_given_up:
+        leadership.end_on_best(findings.heard)
+    step.failure = (
+        f"it is not proven that the other voters can commit without {step.node.address}; "
+        f"the quorum check failed: {problems}"
+    )
+    error = Refused(
+        f"not done: {step.failure}",
+        advice=f"{_advice(findings)} Keep {step.node.address} running until that is fixed. --force does it anyway.",
+    )
+    if findings.leader != findings.leaders[0]:
+        raise error.amended(detail=f"the leadership has moved to {findings.leader}")
+    if findings.has_moved:
+        raise error.amended(detail=f"{findings.leader} leads again")
+    raise error
+
+
+def _best_group(step: QuorumCheckStep) -> Sequence[str]:
+    """Of the groups that may still pass the check, the one that needs the fewest transfers; () if none is left."""
+    findings = step.findings
+    able = [one.address for one in step.candidates if one.address not in findings.failed]
+
+    def lacking(group: Sequence[str]) -> int:
+        return sum(address not in findings.heard for address in group)
+
+    groups = [group for group in combinations(able, step.needed) if findings.are_connected(group)]
+    if findings.leader in able:
+        # The leader must be in the group in the end, which it will be if one of the group has yet to lead.
+        groups = [group for group in groups if findings.leader in group or lacking(group)]
+    return min(groups, key=lacking, default=())
+
+
+def _has_succeeded(step: QuorumCheckStep) -> bool:
+    group = _best_group(step)
+    return step.findings.leader in group and all(address in step.findings.heard for address in group)
+
+
+def _problems(step: QuorumCheckStep) -> str:
+    findings = step.findings
+    found = [findings.failure(address) for address in findings.failed]
+    able = [one.address for one in step.candidates if one.address not in findings.failed]
+    for leader in able:
+        if leader in findings.heard:
+            found += [f"{one} gets no messages from {leader}" for one in able if one not in findings.heard[leader]]
+    return joined(*found) or "somebody else moved the leadership"
+
+
+def _advice(findings: Findings) -> str:
+    return next((findings.advice(address) for address in findings.failed), CHECK_THE_NETWORK)
+
+
+def in_turn(members: Members) -> list[str]:
+    """The addresses of all followers that a check may give the leadership, the best one last."""
+    return [one.address for one in reversed(possible_leaders(members)) if not one.drained and not one.avoided]
+
+
+def check_all(voters: Sequence[str], target: Target, listener: Listener, policy: Policy | None = None) -> Findings:
+    """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader."""
+    leadership = LeadershipRound(Findings(), target, listener, policy or Policy())
+    leadership.pass_around(lambda: voters)
+    if not leadership.is_given_up:
+        leadership.end_on_best(voters)
+    return leadership.findings

@@ -1,0 +1,275 @@
+"""Move the leadership to another voter, and make sure that it arrived.
+
+`plan` chooses the next leader. `move` makes attempts (see handover.py) until the leadership has moved, and sees to it
+that the node which leads in the end serves clients.
+"""
+
+from __future__ import annotations
+
+from ...driver import Listener, Network
+from ...errors import (
+    AdministrationFailed,
+    Error,
+    InterfaceError,
+    LeaderElsewhere,
+    MembershipChanging,
+    NoLeader,
+    NotLeader,
+    Partial,
+    Refused,
+    Unavailable,
+    partly_done,
+)
+from ...system.log import Logger
+from ..planning.choice import best_leader
+from ..planning.known_databases import known_databases
+from ..planning.policy import Policy
+from ..status.findings import CHECK_THE_NETWORK
+from ..status.node import Node, View
+from ..status.survey import PatientPoller
+from ..status.target import Target
+from .handover import TransferPlan, hand_over
+from .transfer_guards import is_stuck, must_not_lead_again
+
+_log = Logger(__name__)
+
+_ATTEMPTS = 5
+
+# Why an attempt may fail, apart from LeaderElsewhere.
+_NODE_UNFIT = (AdministrationFailed, Refused)  # the chosen node cannot take over
+_OVERTAKEN = (NotLeader, MembershipChanging, Unavailable)  # something else has happened to the leader first
+
+
+def plan(
+    view: View,
+    wanted: str | None,
+    *,
+    expected: str | None = None,
+    away_from: str | None = None,
+    policy: Policy | None = None,
+) -> TransferPlan:
+    """Choose the new leader: `wanted` (as `View.find_abbreviated` takes it), or else the best voter that answers.
+
+    `expected`: the node that must lead now. `away_from`: the node that must not lead afterwards; if it does not lead
+    now, there is nothing to do. Raises NoLeader, Refused (the node cannot lead, or another leader was expected),
+    InterfaceError (no such node).
+    """
+    policy = policy or Policy()
+    leader = view.leader
+    if leader is None:
+        message = "no node leads the cluster, so the leadership cannot be transferred"
+        raise view.out_of_reach() or NoLeader(message, view.report())
+    if expected is not None and view.find_abbreviated(expected) is not leader:
+        raise Refused(f"{leader.address} leads, not {view.find_abbreviated(expected).address}")
+    unwanted = leader if away_from is None else view.find_abbreviated(away_from)
+    if wanted is not None:
+        next_leader = view.find_abbreviated(wanted)
+        if away_from is not None and next_leader is unwanted:
+            raise InterfaceError(f"{next_leader.address} cannot both take and lose the leadership")
+        _check_that_it_can_lead(next_leader, view)
+    elif unwanted is leader:
+        next_leader = _best(view, policy)
+    else:
+        next_leader = leader
+    return TransferPlan(view, leader, next_leader, expected is not None, _objection(next_leader, view, policy))
+
+
+def _objection(node: Node, view: View, policy: Policy) -> str:
+    member = next(member for member in policy.members(view) if member.id == node.id)
+    return "was drained and may go down" if member.drained else member.avoided
+
+
+def _best(view: View, policy: Policy) -> Node:
+    """The best next leader. Raises Refused, which says why there is none."""
+    best = best_leader(policy.members(view))
+    if best is not None:
+        return view.find(best.address)
+    for node in view.voters:
+        if node.restart_reason and node.is_online and not node.is_leader:
+            raise _needs_restart(node)
+    if view.cut_off:
+        raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
+    down = [node.address for node in view.voters if not node.is_online]
+    advice = f"Start {' or '.join(down)} first." if down else "Add another voter first."
+    raise Refused("no other voter answers, so the leadership cannot move", advice=advice)
+
+
+def _check_that_it_can_lead(node: Node, view: View) -> None:
+    if node not in view.voters:
+        role = f"a {node.role_name}" if node.role_name else "not a member"
+        advice = "Make it a voter first."
+        if view.product is not None:
+            advice = f"{view.product.title} chooses the voters. Name one of them, or no node."
+        raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
+    if not node.is_online:
+        raise Refused(
+            f"{node.address} does not answer ({node.error}), so it cannot lead",
+            advice=f"Start {node.address} first, or name no node to choose the best voter.",
+        )
+    if node in view.cut_off:
+        raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=CHECK_THE_NETWORK)
+    if node.restart_reason and not node.is_leader:
+        raise _needs_restart(node)
+
+
+def _needs_restart(node: Node) -> Refused:
+    return Refused(
+        f"{node.address} must not lead before it is restarted: {node.restart_reason}",
+        advice=f"Restart {node.address} first.",
+    )
+
+
+def consequence(leader: str, network: Network) -> str:
+    """What it means for transactions, and for the data, if the node at `leader` loses the leadership."""
+    if must_not_lead_again(leader, network):  # the same release also damages data (see releases.MIXES_PAGES)
+        return (
+            f"transactions that are open on {leader} stay open: restart it before it leads again, or dqlite 1.18.2 may "
+            "hide or damage data"
+        )
+    return f"transactions that are open on {leader} are rolled back"
+
+
+def move(
+    plan: TransferPlan,
+    target: Target,
+    listener: Listener,
+    *,
+    anywhere: bool,
+    policy: Policy | None = None,
+    one_election: bool = False,
+) -> tuple[str, float | None]:
+    """Carry out a plan, and try again if it fails.
+
+    anywhere      no node was requested, so any new leader is fine, and the next voter is tried. Otherwise, the
+                  leadership is moved on if another node takes it
+    one_election  do not try again after a lost election that the network may have caused
+
+    Returns the address of the new leader, and for how many milliseconds there was none; None if this request was not
+    the only cause. Raises as `hand_over` does, and Refused if the requested node serves nobody.
+    """
+    target = target.reached_through(node.address for node in plan.view.nodes)
+    return _Move(plan, target, listener, policy or Policy(), anywhere, one_election).run()
+
+
+class _Move:
+    """The attempts of one `move`."""
+
+    def __init__(
+        self, plan: TransferPlan, target: Target, listener: Listener, policy: Policy, anywhere: bool, one_election: bool
+    ) -> None:
+        self._plan = plan
+        self._target = target
+        self._listener = listener
+        self._policy = policy
+        self._anywhere = anywhere
+        self._one_election = one_election
+        self._unfit: set[int] = set()  # the ids of nodes that could not take over
+        self._gaps: list[float | None] = []  # milliseconds without a leader in each attempt; None if unknown
+
+    def run(self) -> tuple[str, float | None]:
+        network = self._target.network
+        databases = known_databases(self._plan.view, network, self._policy)
+        leader = self._try_until_moved()
+        if is_stuck(leader, databases, network, self._listener):
+            return self._move_on_from(leader), None
+        known = [gap for gap in self._gaps if gap is not None]
+        if len(known) < len(self._gaps):
+            return leader, None
+        return leader, sum(known)
+
+    def _try_until_moved(self) -> str:
+        plan = self._plan
+        for attempt in range(1, _ATTEMPTS + 1):
+            problem = self._attempt(plan)
+            if problem is None:
+                return plan.next_leader.address
+            _log.info(
+                "attempt %d to make %s the leader has failed: %s",
+                attempt,
+                plan.next_leader.address,
+                type(problem).__name__,
+            )
+            if self._is_final(problem, plan):
+                break
+            view = self._look()
+            assert view.leader is not None
+            if self._anywhere and view.leader.address != plan.leader.address:
+                return view.leader.address
+            next_leader = self._next_to_try(view)
+            if next_leader is None or attempt == _ATTEMPTS:
+                break
+            self._report_retry(problem, next_leader)
+            plan = TransferPlan(view, view.leader, next_leader)
+            if plan.is_done:
+                self._gaps.append(None)
+                return next_leader.address
+            if next_leader.restart_reason:
+                raise _needs_restart(next_leader)
+        assert problem is not None
+        raise self._after_moving_to(plan.leader.address, problem)
+
+    def _attempt(self, plan: TransferPlan) -> Error | None:
+        """Returns the error, if another attempt may help against it."""
+        try:
+            self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
+        except LeaderElsewhere as error:
+            self._gaps.append(error.gap)
+            return error
+        except _NODE_UNFIT as error:
+            self._gaps.append(None)
+            self._unfit.add(plan.next_leader.id or 0)
+            return error
+        except _OVERTAKEN as error:
+            self._gaps.append(None)
+            return error
+        return None
+
+    def _is_final(self, problem: Error, plan: TransferPlan) -> bool:
+        if isinstance(problem, LeaderElsewhere):
+            # If only the old leader can win, the others may be out of each other's reach, and each attempt would stop
+            # all writes for seconds. Not so with up to three voters: the old leader's vote is enough there.
+            is_taken_back = problem.leader == plan.leader.address
+            return self._one_election and is_taken_back and plan.view.quorum > 2
+        if isinstance(problem, _NODE_UNFIT):
+            return not self._anywhere
+        return plan.is_guarded
+
+    def _next_to_try(self, view: View) -> Node | None:
+        if not self._anywhere:
+            return view.find(self._plan.next_leader.address)
+        best = best_leader(self._policy.members(view), self._unfit)
+        return None if best is None else view.find(best.address)
+
+    def _report_retry(self, problem: Error, next_leader: Node) -> None:
+        what = problem.message
+        if problem.node and isinstance(problem, _OVERTAKEN):
+            what = f"{problem.node}: {what}"
+        next_step = f"trying {next_leader.address}" if self._anywhere else "trying again"
+        self._listener.notice(f"{what}; {next_step}")
+
+    def _move_on_from(self, stuck: str) -> str:
+        """Take the leadership from a node that serves nobody. Returns the new leader, if any one is good enough."""
+        _log.info("the new leader %s serves no client, so the leadership moves on", stuck)
+        problem = Refused(
+            f"as the leader, {stuck} served no client",
+            advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",
+        )
+        self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
+        view = self._look()
+        best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])  # the first one wants to go
+        if best is None:
+            raise self._after_moving_to(stuck, problem)
+        onward = plan(view, best.address)
+        leader, _ = move(onward, self._target, self._listener, anywhere=True, policy=self._policy)
+        if self._anywhere and leader != self._plan.leader.address:
+            return leader
+        raise self._after_moving_to(leader, problem)
+
+    def _after_moving_to(self, leader: str, error: Error) -> Error:
+        """The error, which must not say that nothing was changed if another node leads by now."""
+        if leader == self._plan.leader.address:
+            return error
+        return partly_done(error, Partial(f"move the leadership to {leader}"))
+
+    def _look(self) -> View:
+        return PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()

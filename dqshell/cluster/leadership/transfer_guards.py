@@ -1,0 +1,144 @@
+"""Protect the applications around a transfer: let their writes end before it, and see that the new leader serves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from time import monotonic
+
+from ...driver import Connection, Listener, Network
+from ...driver.node.cut_results import is_discarding
+from ...driver.node.restart_marker import RestartMark, set_mark
+from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
+from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
+from ...system.interrupts import sleep
+from ..planning.known_databases import known_databases
+from ..planning.policy import Policy
+from ..status.node import View
+
+_CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
+_WRITERS = 5.0  # seconds for running write transactions to end
+_RETRY = 0.001  # seconds between two attempts to get the write lock; a busy database is free only for moments
+
+
+def release_of(address: str, network: Network) -> Releases | None:
+    """The kind of server at this address; None if it does not answer, which the next request to it will report."""
+    try:
+        with network.connect(address) as connection:
+            return identify(connection)
+    except DatabaseError:
+        return None
+
+
+def must_not_lead_again(address: str, network: Network) -> bool:
+    """Whether this node, once it has lost the leadership, must be restarted before it leads again: dqlite 1.18.2."""
+    release = release_of(address, network)
+    return release is not None and release.may(KEEPS_TRANSACTIONS)
+
+
+def database_to_lock(view: View, network: Network, policy: Policy) -> str:
+    """The database for `between_writes`; "" for none. It is only one, or its writers would wait for those of others."""
+    assert view.leader is not None
+    # A new connection may be what ends a leader that is known to have an old reader (see releases.DIES_OF_READERS).
+    if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
+        return ""
+    return next(iter(known_databases(view, network, policy)), "")
+
+
+@contextmanager
+def between_writes(leader: str, database: str, network: Network, listener: Listener) -> Iterator[None]:
+    """Enter when no write transaction runs in `database`, or after some seconds. Without a database, enter at once.
+
+    We take the write lock ourselves, and keep it during the transfer. So no transaction is rolled back halfway, and no
+    commit is left in doubt. Never fails: the transfer can do without the lock.
+    """
+    with ExitStack() as stack:
+        if database:
+            with suppress(DatabaseError):
+                connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
+                keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
+                connection.open(database)
+                if not _take_write_lock(connection, _WRITERS):
+                    listener.notice(f"a write transaction in {database!r} has not ended within {_WRITERS:g} s")
+                elif keeps_transactions:
+                    connection.exec("ROLLBACK")  # or our own transaction would stay open on that node
+        yield
+
+
+def _take_write_lock(connection: Connection, seconds: float) -> bool:
+    """Returns False if others have held it all the time. Raises DatabaseError."""
+    end = monotonic() + seconds
+    while monotonic() < end:
+        try:
+            connection.exec("BEGIN IMMEDIATE")
+            return True
+        except Busy:
+            sleep(_RETRY)
+    return False
+
+
+def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: Listener) -> bool:
+    """Whether a new leader serves nobody, although it has the whole --timeout. Then it is marked for a restart.
+
+    A node whose client has died in the middle of a result still votes and wins elections (see
+    releases.HANGS_ON_CUT_RESULTS). What its clients then meet depends on the release:
+
+        up to 1.18.1  nothing; and on some, to open a database is a risk (see releases.MIXES_DATABASES)
+        1.18.2        that one database stays locked, or the node closes each connection that opens it
+        from 1.18.3   it answers no query, in any database
+
+    `databases`: those that are known to exist. To open another one would create it.
+    """
+    release = release_of(leader, network)
+    if release is None or not release.may(HANGS_ON_CUT_RESULTS):
+        return False
+    if not databases:
+        listener.notice(f"not checked: whether {leader} serves clients, because no database is known to exist")
+        return False
+    for _ in range(_CONNECTIONS):
+        try:
+            if release.may(KEEPS_TRANSACTIONS):
+                has_failed = any(_stays_locked(leader, database, network) for database in databases)
+            else:
+                has_failed = _leaves_a_query_unanswered(leader, databases[0], network)
+        except ConnectionDropped:
+            return False  # that is the fault of the network between us and the node
+        except (NodeUnreachable, ConnectionLost):
+            continue
+        except DatabaseError:
+            return False  # a refusal is an answer, too
+        return has_failed and _mark_if_it_leads(leader, network)
+    return _mark_if_it_leads(leader, network)
+
+
+def _stays_locked(leader: str, database: str, network: Network) -> bool:
+    """Raises DatabaseError."""
+    with network.connect(leader) as connection:
+        connection.open(database)
+        if not _take_write_lock(connection, network.timeout):
+            return True
+        connection.exec("ROLLBACK")
+        return False
+
+
+def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> bool:
+    """Raises DatabaseError."""
+    with network.connect(leader) as connection:
+        connection.open(database)
+        try:
+            connection.query("SELECT 1").fetchall()
+        except NoAnswer as error:
+            return not isinstance(error, ConnectionDropped)
+    return False
+
+
+def _mark_if_it_leads(address: str, network: Network) -> bool:
+    """A node that is frozen, or has lost the leadership meanwhile, has another reason for its silence."""
+    try:
+        with network.connect(address) as connection:
+            if connection.leader().address != address:
+                return False
+            set_mark(connection, RestartMark.CUT_RESULT)
+    except DatabaseError:
+        return False
+    return True

@@ -1,0 +1,158 @@
+"""Drain a node: record what will change, mark the node, carry out the plan, and judge whether it can go down.
+
+The record on this machine lets `undrain` reverse the drain. The marker on the node keeps other machines from relying on
+it. Each drain sets its marker first, and then looks for those of others. So of two drains at the same time, at least
+one finds the other, and stops.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from time import time
+
+from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
+from ...system.log import Logger
+from ..membership.administrator import Administrator, still_present
+from ..planning import drain_records
+from ..planning import plan as plans
+from ..planning.drain_records import DrainRecord
+from ..planning.plan import AssignStep, Members, Plan
+from ..status.drain_marker import DrainMarker, ago
+from ..status.quorum import Member, Standing
+
+_log = Logger(__name__)
+
+_SHUTDOWN = 900.0  # seconds that a machine may take to stop its workloads, after it was told to reboot
+
+
+@dataclass(frozen=True)
+class Drained:
+    """The result of a drain. `is_proven`: the other voters can commit without the node."""
+
+    is_proven: bool
+    standing: Standing
+
+
+def drain(
+    admin: Administrator,
+    plan: Plan,
+    node: Member,
+    marker: DrainMarker,
+    gate: Callable[[Administrator, Member], None] | None = None,
+) -> Drained:
+    """Carry out a plan of `plan.drain`. A node that has a marker already keeps that one.
+
+    `gate` may raise Refused. It is called after the first look at the cluster that follows the marking.
+
+    After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
+    `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
+    """
+    _log.info("draining %s", node.address)
+    earlier_record = drain_records.find(node, plan.before)
+
+    def take_back() -> None:
+        _log.info("the drain of %s has failed; restoring its weight and the record of drains", node.address)
+        if node.marker is None and admin.marker_of(node) in (marker, None):
+            admin.weigh(node, node.weight or 0)
+        record.replace_with(earlier_record)
+
+    with drain_records.one_at_a_time():
+        record = _record(plan, node)  # before anything else, because every change must be reversible
+        try:
+            _mark(admin, node, marker)
+            _check_for_other_drains(admin, plan, node)
+            if gate is not None:
+                gate(admin, node)
+        except BaseException:
+            take_back()
+            raise
+    try:
+        admin.perform(plan)
+        result = _judge(admin, plan, node)
+    except (Error, Cancelled) as error:
+        if isinstance(error, Error) and error.exit_code in NOTHING_CHANGED:
+            take_back()
+        else:
+            admin.listener.notice(f"{node.address} stays marked as drained: drain it again, or undrain it")
+        raise
+    drain_records.forget_early_undrain(node, plan.before)
+    _log.info("%s is drained: %s", node.address, result.standing)
+    return result
+
+
+def _record(plan: Plan, node: Member) -> DrainRecord:
+    """Record the roles before they change. Raises ConfigurationError."""
+    before = {member.id: member.role for member in plan.before}
+    record = drain_records.find(node, plan.before) or drain_records.new(node, plan.before)
+    record.note(node.id, node.role, node.role)  # even if its role stays, because others may change it before `undrain`
+    for step in plan.steps:
+        if isinstance(step, AssignStep) and step.role is not None:
+            record.note(step.id, before[step.id], step.role)
+    record.save()
+    return record
+
+
+def _mark(admin: Administrator, node: Member, marker: DrainMarker) -> None:
+    """Raises Refused if a rolling restart finds another marker there: it tells a restart by the loss of its own."""
+    present = admin.marker_of(node)
+    if present is None:
+        admin.weigh(node, marker.weight)
+    elif marker.is_rolling and present != marker:
+        raise Refused(f"not done: {node.address} was {present}", advice="Wait until that maintenance has ended.")
+
+
+def _check_for_other_drains(admin: Administrator, plan: Plan, node: Member) -> None:
+    """Raise Refused if the cluster is no longer as the plan has assumed, unless forced."""
+    _, members = admin.members()
+    now = plans.drain(members, still_present(members, node.id, node.address))
+    has_more_dangers = len(now.dangers) > len(plan.dangers)
+    tolerates_less = Standing(now.meanwhile).tolerates < Standing(plan.meanwhile).tolerates
+    if not admin.force and (_others_drained(now) != _others_drained(plan) or has_more_dangers or tolerates_less):
+        raise Refused(
+            f"not done: drain {node.address}: another node was drained or undrained in the meantime, or the cluster "
+            "now tolerates fewer failures",
+            advice="The cluster has changed since this was planned. Check the nodes, then try again.",
+        )
+
+
+def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
+    """Raises Error if the node must not go down, unless forced.
+
+    Looks at the members again, because somebody who had not seen the marker may have changed them. A node that was
+    marked later does not matter: that drain has seen our marker, and stops.
+    """
+    try:
+        _, members = admin.members()
+    except (NoLeader, Refused) as error:
+        message = f"{node.address} is drained, but must not go down: {error.message}"
+        raise Error(message, advice="Check the nodes.") from None
+    drained_before = _others_drained(plan)
+    dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
+    if dangers and not admin.force:
+        raise Error(
+            f"{node.address} is drained, but must not go down: somebody has changed the cluster in the meantime: "
+            f"{'; '.join(dangers)}",
+            advice="Check the nodes.",
+        )
+    return Drained(admin.is_proven and not dangers, Standing(members))
+
+
+def _others_drained(plan: Plan) -> list[int]:
+    return [member.id for member in plan.before if member.drained and member.id != plan.leaves]
+
+
+def perhaps_shutting_down(members: Members) -> dict[str, str]:
+    """The nodes that were undrained a short while ago without having restarted, each with a sentence that says so.
+
+    Without its marker, nothing tells whether such a node has restarted since, never will, or is about to.
+    """
+    found = {}
+    for member in members:
+        when = drain_records.early_undrain(member, members)
+        if when is not None and time() - when < _SHUTDOWN and member.online and not member.drained:
+            found[member.address] = (
+                f"{member.address} was undrained {ago(time() - when)} before it had restarted, so it may still be "
+                "shutting down"
+            )
+    return found

@@ -1,0 +1,105 @@
+"""Decide whether a machine may reboot with nobody watching: the conditions of `drain --strict`.
+
+A plain drain refuses only what loses the quorum, and puts its doubts into words. A script reads only the exit code, so
+here each doubt is a refusal, and only one member may be away at a time.
+
+No look at the cluster is enough for that, because two machines may look at the same moment. So the others are checked
+again once the node has its drain marker. Of two machines, the later one then finds the other drained or down.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from time import monotonic
+
+from ...errors import Refused
+from ...system.interrupts import sleep
+from ...system.shell_command import shell_command
+from ...wording import listed
+from ..membership.administrator import Administrator, still_present
+from ..readiness.application import ROUNDS
+from ..status import product_members
+from ..status.quorum import Member
+from .drain import perhaps_shutting_down
+
+_POLL = 0.5  # seconds
+
+
+def check_the_others(admin: Administrator, node: Member) -> None:
+    """Raise Refused unless all other members are in service, by the latest look."""
+    if objections := list(_objections(admin, node)):
+        advice = f"Try again later. If this lasts, run `{shell_command('dqshell', 'health')}`."
+        raise _refusal(node, "; ".join(objections), advice)
+
+
+def check_that_it_is_proven(admin: Administrator, node: Member) -> None:
+    """Raise Refused if the plan lacks a quorum check that it needs."""
+    if not admin.is_proven:
+        advice = "A notice says why there is no quorum check. --no-proof goes on without one."
+        raise _refusal(node, "it is not proven that the others can commit without it", advice)
+
+
+def check_once_marked(admin: Administrator, node: Member) -> None:
+    """Raise Refused unless the latest look shows that this node is taken, and no other."""
+    check_the_others(admin, node)
+    # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
+    if still_present(admin.known_members(), node.id, node.address).marker is None:
+        advice = "Start it, and try again. If it does not start, drain it without --strict."
+        raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
+    if not any(one.product_state and one.product_state.heartbeat for one in admin.view.nodes):
+        return
+    planned_for = _positions(admin)
+    _wait_for_heartbeats(admin, node)
+    admin.survey()
+    check_the_others(admin, node)
+    if _positions(admin) != planned_for:
+        raise _refusal(node, "the roles or the leader have just changed", "Try again.")
+
+
+def _positions(admin: Administrator) -> list[tuple[int, int, bool]]:
+    return [(member.id, member.role, member.leads) for member in admin.view.members()]
+
+
+def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
+    """Wait until each other member has answered a new heartbeat. Raises Refused.
+
+    After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
+    """
+    begun = monotonic()
+    unheard = {member.address for member in admin.view.members() if member.id != node.id}
+    admin.listener.notice("waiting until the other members have answered the application's next heartbeat")
+    while unheard:
+        sleep(_POLL)
+        waited = monotonic() - begun
+        if waited > max(admin.target.wait, ROUNDS):
+            why = f"no heartbeat of {listed(sorted(unheard))} was seen within {waited:.0f} s"
+            raise _refusal(node, why, "Try again later. --wait allows more time.")
+        members = product_members.ask(admin.view, admin.target.network).members
+        unheard -= {member.address for member in members if member.silence is not None and member.silence < waited}
+
+
+def _objections(admin: Administrator, node: Member) -> Iterator[str]:
+    members = admin.known_members()
+    doubts = perhaps_shutting_down(members)
+    states = {one.address: one.product_state for one in admin.view.nodes}
+    product = admin.view.product
+    if product is not None and product.has_member_states and not any(states.values()):
+        yield f"the members' states in {product.title} cannot be read"
+    for other in members:
+        if other.id == node.id:
+            continue
+        state = states[other.address]
+        if not other.online:
+            yield other.absence
+        elif other.drained:
+            yield f"{other.address} was {other.marker or 'drained on this machine, and not undrained'}"
+        elif other.address in doubts:
+            yield doubts[other.address]
+        elif state is not None and state.is_offline:
+            yield f"the application counts {other.address} as offline"
+        elif state is not None and state.is_evacuated:
+            yield f"{other.address} is evacuated"
+
+
+def _refusal(node: Member, why: str, advice: str) -> Refused:
+    return Refused(f"not done: {node.address} must not go down now: {why}", advice=advice)

@@ -1,0 +1,219 @@
+"""Decide whose turn it is in a rolling restart, and whether the cluster allows it now."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from time import monotonic
+
+from ....driver import VOTER
+from ....errors import Refused, TimedOut
+from ....system.interrupts import sleep
+from ...leadership.quorum_check import QuorumCheckStep
+from ...leadership.transfer_guards import must_not_lead_again
+from ...membership.administrator import Administrator
+from ...planning import drain_records
+from ...planning.plan import Members, Plan
+from ...readiness.application import wait_until_online
+from ...status.findings import CHECK_THE_NETWORK
+from ...status.quorum import Member
+from ..drain import perhaps_shutting_down
+from ..undrain import Undrain, has_lent_vote
+from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
+from .state import Phase, RunState
+
+_FIRST_DATA = 3.0  # seconds for a new stand-by to get its first data; until then, it looks like a wiped node
+
+
+def look_at_all(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
+    """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout."""
+    _, members = admin.members()
+    addresses = {one.address for one in members}.difference(absent)
+    not_awaited = addresses - admin.policy.awaited
+    admin.policy.awaited |= addresses
+    if any(not one.answers and one.address in not_awaited for one in members):
+        _, members = admin.members()
+    end = monotonic() + _FIRST_DATA
+    while any(one.replaced and one.address in addresses for one in members) and monotonic() < end:
+        sleep(0.1)
+        _, members = admin.members()
+    return members
+
+
+class Planner:
+    """Keeps the order and the findings in `state` up to date. Its methods raise Refused.
+
+    A node goes down only while all others are up and undrained. That is more than the quorum needs. But a node that is
+    down may be that of another rolling restart, which has no other way to show itself.
+
+    absent     the nodes that were down or drained at the start, if the user has chosen to do without them
+    lead_once  the nodes on dqlite 1.18.2
+    own        the address of the node on this machine, or ""
+    """
+
+    def __init__(
+        self, admin: Administrator, members: Members, state: RunState, checks: bool, skips_absent: bool
+    ) -> None:
+        self._admin = admin
+        self._state = state
+        self._checks = checks
+        self._skips_absent = skips_absent
+        others = self._others(members)
+        if not skips_absent:
+            _demand_all_up(others, "--force leaves such nodes out, as long as the quorum holds.")
+        for sentence in perhaps_shutting_down(others).values():
+            admin.listener.warning(f"{sentence}. If so, wait until it is back")
+        self.absent = {one.address for one in others if not one.online or one.drained}
+        online = [one.address for one in members if one.online]
+        self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
+        local = [one.address for one in admin.view.on_this_machine()]
+        self.own = local[0] if len(local) == 1 else ""  # several are a sandbox
+        admin.policy.awaited -= self.absent
+        admin.policy.former_leaders = state.former_leaders  # the same set, so that each transfer adds to the state
+
+    def foresee(self) -> Schedule:
+        """Put the nodes in order, and plan all drains. That of an unfinished turn may have to be done again."""
+        state, turn = self._state, self._state.turn
+        self._notice_other_leader()
+        members = self._admin.known_members()
+        self._forget_checks_without_new_voters(members)
+        done = list(state.restarted)
+        if turn is not None and turn.phase is not Phase.DRAINING:
+            state.heard.pop(turn.address, None)
+            members = _after_return(turn.address, members)
+            if turn.counts:
+                done.append(turn.address)
+        wanted = set(state.named or [one.address for one in members])
+        self._put_in_order(members, wanted.difference(done, self.absent))
+        return foresee(members, state.order, done, self._earlier_checks(), self.lead_once)
+
+    def next_drain(self) -> tuple[Member, Plan]:
+        """The node whose turn it is, and the plan to drain it as the cluster is now."""
+        state = self._state
+        if state.turn is None:
+            self._wait_for_application()
+        members = look_at_all(self._admin, self.absent)
+        _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
+        pending = set(state.order)
+        self._notice_other_leader()
+        members = self._admin.known_members()
+        self._forget_checks_without_new_voters(members)
+        by_address = {one.address: one for one in members}
+        for address in pending:
+            if address not in by_address:
+                raise Refused(f"{address} is no longer a member of this cluster")
+        self._put_in_order(members, pending)
+        node = by_address[state.order[0]]
+        if not node.online:
+            raise Refused(f"not done: {node.absence}", advice="Wait until it is back, or start it.")
+        return node, plan_drain(members, state.order, state.restarted, self._earlier_checks())
+
+    def _wait_for_application(self) -> None:
+        """A node goes down only while the application counts all others as online."""
+        if self._skips_absent:
+            return
+        admin = self._admin
+        others = [one.address for one in admin.view.members() if one.address != self._state.order[0]]
+        try:
+            wait_until_online(others, admin.target, admin.listener)
+        except TimedOut as error:
+            raise error.amended(advice=f"{error.advice} --force does not wait for other members.") from None
+
+    def learn_from(self, plan: Plan) -> None:
+        """Keep what a drain has shown, for the next ones. It may have failed."""
+        state, leader = self._state, self._admin.view.leader
+        if leader is not None:
+            state.leader = leader.address
+        for step in plan.steps:
+            if isinstance(step, QuorumCheckStep) and step.findings.leaders:
+                state.leader = step.findings.leader
+                state.heard = step.findings.heard
+                if step.failure:
+                    self._forget_checks()
+
+    def check_before_restart(self, node: Member) -> None:
+        """Another rolling restart may have taken a node down while this one was drained. And a new leader may be late
+        with its heartbeats."""
+        address = node.address
+        if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
+            self._wait_for_application()
+            self._admin.survey()
+        for member in self._admin.view.members():
+            if not member.online and member.address not in self.absent:
+                raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
+
+    def _others(self, members: Members) -> list[Member]:
+        """The members but for the one whose turn it is."""
+        turn = self._state.turn
+        return [one for one in members if turn is None or one.address != turn.address]
+
+    def _earlier_checks(self) -> dict[str, set[str]] | None:
+        return self._state.heard if self._checks else None
+
+    def _put_in_order(self, members: Members, pending: set[str]) -> None:
+        state, turn = self._state, self._state.turn
+        first = []
+        if turn is not None and turn.phase is Phase.DRAINING:
+            first = [turn.address]
+        pending = pending.difference(first)
+        # An order is made for the quorum checks that came before, so it stays as long as it can.
+        order = [address for address in state.order if address in pending]
+        has_urgent = any(one.needs_restart and one.address in pending for one in members)
+        if has_urgent or set(order) != pending:
+            order = order_nodes(members, pending, self._checks, self.own)
+        state.order = [*first, *order]
+
+    def _notice_other_leader(self) -> None:
+        """If the leadership has moved without us, the earlier checks and the order no longer hold."""
+        state, leader = self._state, self._admin.view.leader
+        assert leader is not None
+        expected = state.leader
+        state.leader = leader.address
+        if expected in ("", leader.address):
+            return
+        self._admin.listener.notice(
+            f"{leader.address} leads now instead of {expected}, so the remaining restarts are planned again"
+        )
+        if must_not_lead_again(expected, self._admin.target.network):  # it may have been upgraded since the start
+            state.former_leaders.add(expected)
+        self._forget_checks()
+        state.order = []
+
+    def _forget_checks_without_new_voters(self, members: Members) -> None:
+        """Only voters name the leader. So a check says nothing about one that the application has promoted since."""
+        state = self._state
+        voters = {one.address for one in members if one.is_managed and one.role == VOTER and one.online}
+        state.heard = {leader: heard for leader, heard in state.heard.items() if voters <= heard}
+
+    def _forget_checks(self) -> None:
+        """A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do."""
+        state = self._state
+        state.heard = {one: heard for one, heard in state.heard.items() if one in state.former_leaders}
+
+
+def _demand_all_up(members: Members, last_resort: str = "") -> None:
+    for member in members:
+        if member.drained_by_others:
+            problem = member.maintenance
+            advice = "Wait until that maintenance has ended."
+        elif member.replaced:
+            problem = f"{member.address} does not count: another node runs at its address"
+            advice = "Remove it, and add the new node."
+        elif member.cut_off:
+            problem = member.absence
+            advice = CHECK_THE_NETWORK
+        elif not member.online:
+            problem = member.absence
+            advice = "Wait until it is back, or start it."
+        elif member.drained:
+            problem = f"{member.address} is drained"
+            advice = "Undrain it when it has restarted."
+        else:
+            continue
+        raise Refused(f"not done: {problem}", advice=f"{advice} {last_resort}".rstrip())
+
+
+def _after_return(address: str, members: Members) -> list[Member]:
+    """The members as they will be when this node has restarted, and is undrained."""
+    members = [as_restarted(one) if one.address == address else one for one in members]
+    node = next(one for one in members if one.address == address)
+    return Undrain(members, node, drain_records.find(node, members)).plan.after

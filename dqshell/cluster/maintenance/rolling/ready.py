@@ -1,0 +1,91 @@
+"""Repeat the user's check of a node until it succeeds."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from collections.abc import Mapping
+from contextlib import suppress
+from time import monotonic
+from typing import IO
+
+from ....driver import Listener
+from ....errors import Error, TimedOut
+from ....system.atomic_file import scratch_file, scratch_space
+from ....system.interrupts import sleep
+
+# Seconds.
+_POLL = 0.02  # between two looks at the process
+_PAUSE = 1.0  # between two attempts
+
+_CANNOT_RUN = (126, 127)  # exit codes of a shell; a mistake, unless the program appears later in the boot
+_TAIL = 400  # bytes of the output that a message quotes
+
+
+def wait_until_ready(
+    command: str, address: str, variables: Mapping[str, str], seconds: float, listener: Listener
+) -> None:
+    """Run the command with a shell until it exits with 0. Raises TimedOut; Error if it cannot be started.
+
+    Unlike the command that restarts a node, it is killed at the time limit, and when we are interrupted. Its output
+    would repeat itself each second, so only the end of it is shown, at the first failure and at the last.
+    """
+    begun = monotonic()
+    end = begun + max(seconds, _PAUSE)
+    failure = ""
+    try:
+        while monotonic() < end:
+            listener.waiting(f"{address} is not ready yet ({monotonic() - begun:.0f} s of at most {seconds:g} s)")
+            code, output = _attempt(command, variables, end)
+            if code == 0:
+                return
+            if code is None:
+                break
+            is_first = not failure
+            failure = f"has exited with {code}: {output}" if output else f"has exited with {code}"
+            if is_first:
+                tell = listener.warning if code in _CANNOT_RUN else listener.notice
+                tell(f"waiting until {address} is ready; the command of --ready {failure}")
+            sleep(_PAUSE)
+    finally:
+        listener.waiting("")
+    raise TimedOut(
+        f"after {seconds:g} s {address} is not ready: the command of --ready {failure or 'has not ended'}",
+        advice="Check the node, and the command. --wait allows more time.",
+    )
+
+
+def _attempt(command: str, variables: Mapping[str, str], end: float) -> tuple[int | None, str]:
+    """The exit code, or None if the command was killed at `end`; and the end of its output."""
+    with scratch_space():
+        output = scratch_file()
+    with output:
+        try:
+            process = subprocess.Popen(
+                command,
+                shell=True,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=variables,
+                start_new_session=True,  # so that its children can be killed with it
+            )
+        except (OSError, ValueError) as error:
+            raise Error(f"cannot run the command of --ready: {error}") from None
+        try:
+            while process.poll() is None and monotonic() < end:
+                sleep(_POLL)
+            return process.returncode, _tail(output)
+        finally:
+            if process.returncode is None:
+                with suppress(OSError):  # we may not kill what sudo has started
+                    os.killpg(process.pid, signal.SIGKILL)
+                    process.wait()
+
+
+def _tail(file: IO[bytes]) -> str:
+    """The end of the file, on one line."""
+    start = max(os.fstat(file.fileno()).st_size - _TAIL, 0)
+    text = " ".join(os.pread(file.fileno(), _TAIL, start).decode("utf-8", "replace").split())
+    return f"...{text}" if start else text

@@ -1,0 +1,102 @@
+"""Tell how far a rolling restart has come: for each node, and in an error."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from enum import Enum
+
+from ....errors import Cancelled, Error, Partial, partly_done
+from ....wording import joined, listed
+from ...planning.plan import Members
+from ...status.quorum import Member
+from .state import Phase, RunState, Turn
+from .watch import Sighting
+
+
+class NodeState(Enum):
+    """Where a node stands in the rolling restart. Scripts read these words."""
+
+    PENDING = "pending"
+    LEFT_OUT = "left out"
+    DRAINED = "drained"  # or partly so; its restart was not asked for
+    NOT_RESTARTED = "not restarted"  # it is drained, and its restart may have been asked for
+    DOWN = "down"
+    NOT_UNDRAINED = "not undrained"
+    DONE = "done"
+    DONE_EARLIER = "done earlier"
+
+
+AFTER_SIGHTING = {
+    Sighting.UNCHANGED: NodeState.NOT_RESTARTED,
+    Sighting.SILENT: NodeState.DOWN,
+    Sighting.RESTARTED: NodeState.NOT_UNDRAINED,
+}
+
+
+@dataclass
+class NodeReport:
+    """`command_exit`: the exit code of the command. `seconds`: how long the node's turn took in this run."""
+
+    node: Member
+    name: str
+    state: NodeState
+    command_exit: int | None = None
+    seconds: float | None = None
+
+    @property
+    def called(self) -> str:
+        """The node's address, with its name if it has one."""
+        return f"{self.name} at {self.node.address}" if self.name else self.node.address
+
+
+def first_reports(
+    state: RunState, members: Members, absent: Collection[str], names: Mapping[str, str]
+) -> dict[str, NodeReport]:
+    """The reports at the start of a run, by address, in the order of the nodes' turns."""
+    by_address = {member.address: member for member in members}
+    states = dict.fromkeys(state.restarted, NodeState.DONE_EARLIER)
+    if state.turn is not None:
+        states[state.turn.address] = _state_in_turn(state.turn, by_address[state.turn.address])
+    for address in state.order:
+        states.setdefault(address, NodeState.PENDING)
+    for address in state.named or by_address:
+        if address in absent:
+            states.setdefault(address, NodeState.LEFT_OUT)
+    return {address: NodeReport(by_address[address], names.get(address, ""), one) for address, one in states.items()}
+
+
+def _state_in_turn(turn: Turn, node: Member) -> NodeState:
+    if not node.answers:
+        return NodeState.DOWN
+    if turn.phase is Phase.DRAINING:
+        return NodeState.DRAINED if node.drained else NodeState.PENDING
+    if turn.phase is Phase.RETURNING or node.marker is None:
+        return NodeState.NOT_UNDRAINED
+    return NodeState.NOT_RESTARTED
+
+
+def stopped_by(error: Error | Cancelled, state: RunState) -> Error | Cancelled:
+    """The error with what the rolling restart has done, and what is left."""
+    turn = state.turn
+    if turn is None and not state.restarted:
+        return error
+    done = []
+    unknown = ""
+    left = state.order
+    if state.restarted:
+        done.append(f"restart {listed(state.restarted)}")
+    if turn is not None and turn.phase is Phase.DRAINING:
+        done.append(f"mark {turn.address} as drained")
+    elif turn is not None:
+        left = [address for address in left if address != turn.address]
+        if turn.phase is Phase.RESTARTING:
+            done.append(f"drain {turn.address}")
+            unknown = f"whether {turn.address} restarts"
+        else:
+            done.append(f"restart {turn.address}, which is not undrained yet")
+    advice = "Run the rolling restart again to continue from here."
+    if isinstance(error, Error) and error.advice:
+        advice = f"{error.advice} {advice}"
+    not_done = f"restart {listed(left)}" if left else ""
+    return partly_done(error, Partial(joined(*done), unknown, not_done), advice)

@@ -1,0 +1,190 @@
+"""Ask for the restart of one node, and wait for it, keeping the state file true at each step."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from subprocess import Popen
+from time import monotonic, time
+
+from ....driver import Listener, Network
+from ....driver.node.restart_marker import exact_weight, set_weight
+from ....errors import DatabaseError, Error, Refused, TimedOut
+from ....system.interrupts import sleep
+from ....system.log import Logger
+from ...planning.drain_records import DrainRecord
+from ...status.drain_marker import DrainMarker, read_marker
+from .command import may_have_worked, process_identity, running_pid, start_command
+from .state import Phase, RunState, Turn
+from .watch import RestartWatch, Sighting
+
+_log = Logger(__name__)
+
+_POLL = 0.1  # seconds between two looks at the node
+_AFTER_FAILURE = 10.0  # seconds for which a node may still go down after its command has plainly failed
+
+
+class Restart:
+    """The restart in one `turn`. Close it afterwards.
+
+    `record`: that of the node's drain. `sighting`: what the last look at the node has shown.
+
+    The command is never ended by us, not even at the time limit: it may be halfway through an upgrade, or between
+    stopping the node and starting it.
+    """
+
+    def __init__(
+        self, state: RunState, turn: Turn, record: DrainRecord | None, network: Network, listener: Listener
+    ) -> None:
+        self._record = record
+        self._network = network
+        self._state = state
+        self._turn = turn
+        self._listener = listener
+        self._watch = RestartWatch(turn.address, DrainMarker(turn.marker), network, listener)
+        self._process: Popen[bytes] | None = None
+        self._failed_at: float | None = None
+        self.sighting = Sighting.RESTARTED if turn.phase is Phase.RETURNING else Sighting.UNCHANGED
+
+    def close(self) -> None:
+        self._watch.close()
+
+    def begin(self, command: str) -> None:
+        """Note that the restart may be asked for from now on. Raises Refused if it could not be recognised."""
+        turn = self._turn
+        if self._watch.look() is not Sighting.UNCHANGED:
+            raise Refused(
+                f"{turn.address} does not show its drain marker, so a restart could not be recognised",
+                advice="Check that it runs, and that no program sets its weight.",
+            )
+        turn.phase = Phase.RESTARTING
+        turn.command = command
+        turn.started = time()
+        turn.command_exit = None
+        turn.has_failed = False
+        self._state.save()
+
+    def run_command(self, name: str, variables: Mapping[str, str], has_terminal: bool) -> None:
+        """Start the command. Raises Error."""
+        turn = self._turn
+        try:
+            self._process = start_command(turn.command, turn.address, name, variables, has_terminal)
+        except Error:
+            turn.has_failed = True
+            raise
+        turn.process = process_identity(self._process.pid)
+        self._state.save()
+
+    def wait(self, seconds: float) -> None:
+        """Wait until the node has restarted, and the command has ended: it may have more to do to the machine.
+
+        Raises TimedOut; Error if the command has failed; Refused if somebody else has drained the node.
+        """
+        begun = monotonic()
+        while True:
+            pid = self._running_command()
+            self._look()
+            if self.sighting is Sighting.RESTARTED and pid is None:
+                break
+            self._give_up_if_failed()
+            elapsed = monotonic() - begun
+            if elapsed > seconds:
+                raise self._timed_out(seconds, pid)
+            if pid is None or self._process is None:  # otherwise the command has the screen
+                what = self.sighting.value if pid is None else f"waits for its command, process {pid}"
+                self._listener.waiting(f"{self._turn.address} {what} ({elapsed:.0f} s of at most {seconds:g} s)")
+            sleep(_POLL)
+        self._listener.waiting("")
+
+    def _look(self) -> None:
+        if self.sighting is not Sighting.RESTARTED:
+            self.sighting = self._watch.look()
+            if self.sighting is not Sighting.RESTARTED:
+                return
+            self._turn.phase = Phase.RETURNING
+            self._state.save()  # before the marker is back, or the next run would think that it has not restarted
+        self.keep_drained()
+
+    def keep_drained(self) -> bool:
+        """Put the marker back on a node that has restarted, so that nobody relies on it too early.
+
+        Returns whether it was there already, so that the node has stayed up since the last call. Raises Refused if
+        somebody else has drained the node.
+        """
+        turn = self._turn
+        try:
+            with self._network.connect(turn.address) as connection:
+                found = read_marker(connection)
+                if found is None:
+                    self._remember(exact_weight(connection))
+                    set_weight(connection, turn.marker)
+                    return False
+        except DatabaseError:
+            return False
+        if found.weight != turn.marker:
+            raise Refused(f"{turn.address} was {found}", advice="Wait until that maintenance has ended.")
+        return True
+
+    def _remember(self, weight: int) -> None:
+        """A weight that the node's program has set at its start is the one to restore."""
+        if weight and self._record is not None:
+            self._record.weight = weight
+            self._record.save()
+
+    def _running_command(self) -> int | None:
+        """The pid of the command while it runs, be it ours or that of an earlier run."""
+        turn = self._turn
+        if self._process is None:
+            return running_pid(turn.process)
+        code = self._process.poll()
+        if code is None:
+            return self._process.pid
+        self._process = None
+        _log.info("the command for %s has ended with exit code %d", turn.address, code)
+        turn.process = ""
+        turn.command_exit = code
+        if not may_have_worked(code):
+            turn.has_failed = True
+            self._failed_at = monotonic()
+        self._state.save()
+        if code != 0:
+            how = f"has exited with {code}, as it may at a reboot"
+            if turn.has_failed:
+                how = f"has failed with exit code {code}"
+            self._listener.warning(f"the command {how}; checking whether {turn.address} restarts anyway")
+        return None
+
+    def _give_up_if_failed(self) -> None:
+        if self._failed_at is None or self.sighting is not Sighting.UNCHANGED:
+            return
+        if monotonic() - self._failed_at > _AFTER_FAILURE:
+            raise self._command_failed()
+
+    def _command_failed(self) -> Error:
+        turn = self._turn
+        return Error(
+            f"the command has failed with exit code {turn.command_exit}, and {turn.address} has not restarted",
+            advice="Fix the command.",
+        )
+
+    def _timed_out(self, seconds: float, pid: int | None) -> Error:
+        turn = self._turn
+        after = f"after {seconds:g} s {turn.address}"
+        if pid is not None:
+            return TimedOut(
+                f"{after} {self.sighting.value}, and its command has not ended",
+                advice=f"The command is still running as process {pid}; end it if it hangs. --wait allows more time.",
+            )
+        if self.sighting is Sighting.SILENT:
+            return TimedOut(
+                f"{after} is not back: it does not answer",
+                advice="Check its machine and the network. --wait allows more time.",
+            )
+        if self._failed_at is not None:
+            return self._command_failed()
+        advice = "Its machine may still be shutting down; --wait allows more time."
+        if turn.command and turn.command_exit != 0:
+            turn.has_failed = True  # ssh also ends with 255 if it cannot connect
+            advice += " The command may have failed, so the next run starts it again."
+        else:
+            advice += " If it is not, restart it yourself: the next run only waits for it."
+        return TimedOut(f"{after} has not restarted", advice=advice)

@@ -1,0 +1,163 @@
+"""Decide what a rolling restart makes of the state that an earlier one has left.
+
+It goes on if the same nodes are wanted, the state is less than a day old, and the user has not given the run up by
+undraining its node. Otherwise it starts over. Either way, the node whose turn was interrupted comes first:
+
+    the command                         the node                        now
+    was not started                                                     it is drained, and the command runs
+    may have run                        has lost its marker, or is down the run waits for it, and undrains it
+    may have run                        still has its marker            the run waits: it may be shutting down
+    has failed, is another one now,     still has its marker            the command runs again, with a warning
+      or the run starts over
+    has failed, and is another one now  answers                         the same: others may have taken its marker
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from time import time
+
+from ....driver import Listener
+from ....errors import Refused
+from ....system.shell_command import shell_command
+from ....wording import listed
+from ...planning import drain_records
+from ...planning.plan import Members
+from ...status.drain_marker import ago
+from ...status.quorum import Member
+from . import state as states
+from .command import running_pid
+from .options import Options
+from .state import Phase, RunState, Turn
+
+_STALE = 86400.0  # seconds after which the earlier restarts were probably for another purpose
+_RECENT = 600.0  # seconds for which the earlier run's quorum checks count
+
+
+def resume(members: Members, named: Sequence[str], options: Options, listener: Listener) -> RunState:
+    """The state to begin with, not saved yet. Raises Refused."""
+    state = states.new(members, named)
+    command, start_over = options.command, options.start_over
+    state.command = command
+    state.has_ready = bool(options.ready)
+    try:
+        earlier = states.load(members)
+    except Refused:
+        if not start_over:
+            raise
+        return state
+    if earlier is None:
+        return state
+    age = time() - earlier.updated
+    obstacle = _why_not_go_on(earlier, state, members)
+    goes_on = not start_over and not obstacle
+    addresses = {one.address for one in members}
+    if goes_on:
+        state.order = earlier.order
+        state.restarted = [address for address in earlier.restarted if address in addresses]
+        if state.restarted:
+            state.command = earlier.command
+        _report_going_on(state, command, age, listener)
+        if earlier.has_ready and not state.has_ready:
+            listener.warning("the earlier run had --ready, and this one takes nodes back into service without it")
+    elif not start_over:
+        listener.notice(f"starting over: the rolling restart that stopped {ago(age)} {obstacle}")
+    state.leader = earlier.leader
+    state.former_leaders = earlier.former_leaders
+    # A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do.
+    state.heard = {one: heard for one, heard in earlier.heard.items() if age < _RECENT or one in state.former_leaders}
+    if not goes_on and age >= _RECENT:
+        state.leader = ""
+        state.heard = {}
+        state.former_leaders = set()  # they may well have restarted since
+    if earlier.turn is not None:
+        state.turn = _resume_turn(earlier.turn, members, state, command, goes_on, listener)
+    return state
+
+
+def _why_not_go_on(earlier: RunState, state: RunState, members: Members) -> str:
+    if abs(time() - earlier.updated) >= _STALE:
+        return "is too old"
+    if earlier.named != state.named:
+        return "was for other nodes"
+    if earlier.is_given_up:
+        return "was given up"
+    # The `undrain` of earlier versions leaves only this note.
+    in_turn = [one for one in members if earlier.turn is not None and one.address == earlier.turn.address]
+    if any((drain_records.early_undrain(one, members) or 0.0) > earlier.updated + 1 for one in in_turn):
+        return "was given up"
+    return ""
+
+
+def _report_going_on(state: RunState, command: str, age: float, listener: Listener) -> None:
+    text = f"resuming the rolling restart that stopped {ago(age)}"
+    if not state.restarted:
+        listener.notice(text)
+        return
+    text += f", which has restarted {listed(state.restarted)}"
+    if state.command in (None, command):
+        listener.notice(f"{text}; --start-over restarts all again")
+    else:
+        listener.warning(f"{text} with another command; to run this one there, too, use --start-over")
+
+
+def stopped_at(node: Member, members: Members) -> RunState | None:
+    """The state of the rolling restart that has stopped at this node, and that undraining it gives up."""
+    state = states.readable(members)
+    if state is None or state.is_given_up or states.is_running(members):
+        return None
+    if state.turn is not None:
+        return state if state.turn.address == node.address else None
+    # It has stopped between two nodes. To undrain one that was drained by hand only removes an obstacle.
+    return state if node.address in state.order[:1] and not node.drained else None
+
+
+def give_up(state: RunState, is_early: bool) -> None:
+    """Let the next run start over. `is_early`: the node has not restarted, so it may be shutting down, and comes first.
+
+    Raises ConfigurationError.
+    """
+    state.is_given_up = True
+    if state.turn is not None and not is_early and running_pid(state.turn.process) is None:
+        state.turn = None
+    state.save()
+
+
+def _resume_turn(
+    turn: Turn, members: Members, state: RunState, command: str, goes_on: bool, listener: Listener
+) -> Turn | None:
+    node = next((one for one in members if one.address == turn.address), None)
+    if node is None:
+        listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
+        return None
+    if turn.phase is Phase.RESTARTING and _must_run_again(turn, node, members, command, goes_on):
+        turn.phase = Phase.DRAINING
+    if turn.phase is not Phase.DRAINING:
+        turn.counts = turn.counts and goes_on
+        return turn
+    if state.named and turn.address not in state.named:
+        if node.drained:
+            raise Refused(
+                f"not done: {turn.address} is still drained by an earlier rolling restart",
+                advice=f"Name it, too; or run `{shell_command('dqshell', 'undrain', turn.address)}`.",
+            )
+        return None
+    if turn.started:
+        listener.warning(
+            f"the restart of {turn.address} was already tried {ago(time() - turn.started)}, but no restart was "
+            "seen; trying again"
+        )
+    turn.counts = True
+    return turn
+
+
+def _must_run_again(turn: Turn, node: Member, members: Members, command: str, goes_on: bool) -> bool:
+    if running_pid(turn.process) is not None:
+        return False
+    if drain_records.early_undrain(node, members) is not None and node.online:
+        return True  # `undrain` has taken the marker away, not a restart
+    if node.online and node.marker is None and turn.has_failed and turn.command != command:
+        return True
+    if node.marker is None or node.marker.weight != turn.marker:
+        return False
+    return turn.has_failed or turn.command != command or not goes_on

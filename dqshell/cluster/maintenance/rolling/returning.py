@@ -1,0 +1,45 @@
+"""Wait until a node that has restarted can be relied on: it stays up, its application is back, and it is ready."""
+
+from __future__ import annotations
+
+from time import monotonic
+
+from ....errors import TimedOut
+from ...membership.administrator import Administrator
+from ...readiness.application import wait_for_heartbeat
+from ..undrain import wait_until_back
+from .command import variables_for
+from .options import Options
+from .ready import wait_until_ready
+from .report import NodeReport
+from .restart import Restart
+from .watch import stays_up
+
+
+def wait_until_reliable(
+    admin: Administrator, restart: Restart, report: NodeReport, options: Options, with_application: bool
+) -> None:
+    """Begins anew if the node goes down meanwhile. Raises TimedOut, NoLeader, Refused."""
+    address, listener = report.node.address, admin.listener
+    end = monotonic() + options.wait
+    while True:
+        wait_until_back(admin, report.node)
+        restart.keep_drained()
+        if stays_up(address, options.stable, admin.target.network, listener):
+            if with_application:
+                wait_for_application(admin, report, options)
+            if restart.keep_drained():
+                return
+        if monotonic() > end:
+            message = f"after {options.wait:g} s {address} has not stayed up for {options.stable:g} s"
+            raise TimedOut(message, advice="Look at its log.")
+        listener.notice(f"{address} has gone down again; waiting for it")
+
+
+def wait_for_application(admin: Administrator, report: NodeReport, options: Options) -> None:
+    """Wait for what the application's tables say, and then for the user's check. Raises TimedOut, NoLeader."""
+    address = report.node.address
+    wait_for_heartbeat(address, admin.target, admin.listener)
+    if options.ready:
+        variables = variables_for(address, report.name, options.variables)
+        wait_until_ready(options.ready, address, variables, options.wait, admin.listener)

@@ -1,0 +1,284 @@
+"""Run a rolling restart. For each node in turn: drain it, restart it, wait until it is back, and undrain it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
+from time import monotonic
+
+from ....errors import Cancelled, Error, PartlyDone, Refused
+from ....system.interrupts import sleep
+from ....system.log import Logger
+from ....wording import counted, joined
+from ...leadership.quorum_check import QuorumCheckStep, is_needed, why_impossible
+from ...membership.administrator import Administrator, still_present
+from ...planning import drain_records
+from ...planning.plan import AssignStep, Members, Plan
+from ...readiness.catch_up import why_unsafe
+from ...status.drain_marker import DrainMarker
+from ...status.quorum import Member
+from ..drain import drain
+from ..undrain import Undrain, has_lent_vote, wait_until_back
+from .command import may_have_worked
+from .options import Options
+from .planner import Planner
+from .report import AFTER_SIGHTING, NodeReport, NodeState, first_reports, stopped_by
+from .restart import Restart
+from .resume import resume
+from .returning import wait_for_application, wait_until_reliable
+from .schedule import transfer_to_best
+from .state import Phase, Turn
+
+_log = Logger(__name__)
+
+_REPLANS = 3  # for each node
+_LOOKS = 3  # that a node which is back may miss
+_REBALANCE = 2.0  # seconds for a product to finish its own changes of the roles
+
+
+class RollingRestart:
+    """One run. Creating it changes nothing, and raises Refused if the run cannot be safe.
+
+    `named`: the addresses of the nodes to restart; empty for all.
+
+    schedule  what is expected to happen, after the turn that an earlier run has left unfinished
+    reports   the state of each node, by address; true at any time, also after an error
+    """
+
+    def __init__(self, admin: Administrator, members: Members, named: Sequence[str], options: Options) -> None:
+        self._admin = admin
+        self._has_moved_leadership = False
+        self._replans = 0
+        self._roles_before: dict[int, int] = {}
+        self.options = options
+        self._state = resume(members, named, options, admin.listener)
+        self.planner = Planner(admin, members, self._state, options.checks, options.skips_absent)
+        self.schedule = self.planner.foresee()
+        self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
+
+    def run(self) -> None:
+        """Restart the nodes. Stops at the first error, which then tells what was done."""
+        state = self._state
+        _log.info("rolling restart of %s; done earlier: %s", list(state.order), list(state.restarted))
+        try:
+            if state.turn is not None and state.turn.phase is not Phase.DRAINING:
+                self._finish_turn(state.turn)
+            while state.order:
+                self._take_turn(*self.planner.next_drain())
+        except (Error, Cancelled) as error:
+            _log.info("the rolling restart stops: %s", type(error).__name__)
+            self._keep_state()
+            raise stopped_by(error, state) from None
+        if self.options.checks and (self._has_moved_leadership or self.schedule.last_transfer):
+            self._end_on_best_leader()
+        state.forget()  # last, or a run after an interrupt would restart all nodes again
+
+    def _take_turn(self, node: Member, plan: Plan) -> None:
+        report = self.reports[node.address]
+        begun = monotonic()
+        # A product may change any role while the node is down. After an earlier drain, only its record knows the roles.
+        if not node.drained:
+            self._roles_before = {one.id: one.role for one in plan.before if one.online}
+        self._announce(report, "draining")
+        if self.options.checks and is_needed(plan, node) and not _has_check(plan):
+            self._admin.listener.warning(
+                f"no quorum check ({why_impossible(plan.before, node)}), so it is not proven that the others can "
+                f"commit without {node.address}"
+            )
+        try:
+            turn = self._drain(node, plan, report)
+        except (Refused, PartlyDone) as error:
+            if not self._may_replan(plan, error):
+                raise
+            return  # the node is still the next one
+        self.planner.check_before_restart(node)
+        with self._restart(turn, report) as restart:
+            self._ask_for(restart, report)
+            self._bring_back(restart, turn, report)
+        report.seconds = round(monotonic() - begun, 1)
+        self._count(turn, report)
+
+    def _finish_turn(self, turn: Turn) -> None:
+        """Go on with a node whose restart an earlier run has asked for."""
+        report = self.reports[turn.address]
+        if turn.phase is Phase.RESTARTING:
+            self._announce(report, "its restart was asked for earlier, and is not repeated; waiting for it")
+        with self._restart(turn, report) as restart:
+            self._bring_back(restart, turn, report)
+        self._count(turn, report)
+
+    def _drain(self, node: Member, plan: Plan, report: NodeReport) -> Turn:
+        state = self._state
+        turn = state.turn or Turn(node.address, DrainMarker.new(is_rolling=True).weight)
+        state.turn = turn
+        try:
+            state.save()
+            drain(self._admin, plan, node, DrainMarker(turn.marker))
+        finally:
+            self.planner.learn_from(plan)
+            if drain_records.find(node, plan.before) is None:
+                state.turn = None  # the drain has failed, and has taken everything back
+            else:
+                report.state = NodeState.DRAINED
+        if plan.next_leaders:
+            self._has_moved_leadership = True
+        return turn
+
+    @contextmanager
+    def _restart(self, turn: Turn, report: NodeReport) -> Iterator[Restart]:
+        """However it ends, the report tells what was last seen of the node."""
+        admin = self._admin
+        record = drain_records.find(report.node, admin.view.members())
+        with closing(Restart(self._state, turn, record, admin.target.network, admin.listener)) as restart:
+            try:
+                yield restart
+            finally:
+                report.command_exit = turn.command_exit
+                if turn.phase is not Phase.DRAINING:
+                    report.state = AFTER_SIGHTING[restart.sighting]
+
+    def _ask_for(self, restart: Restart, report: NodeReport) -> None:
+        options = self.options
+        restart.begin(options.command)
+        if options.command:
+            self._announce(report, "running the command")
+            restart.run_command(report.name, options.variables, options.has_terminal)
+        else:
+            options.instruct(f"Restart {report.called} now. dqshell continues when the node is back.")
+
+    def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
+        restart.wait(self.options.wait)
+        self._announce(report, "has restarted; waiting until it can be relied on")
+        self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
+        self._state.former_leaders.discard(report.node.address)
+        roles_first = has_lent_vote(report.node, self._admin.view.members())
+        with self._patiently():
+            wait_until_reliable(self._admin, restart, report, self.options, with_application=not roles_first)
+            back = self._put_back(report.node, turn)
+            if roles_first:
+                wait_for_application(self._admin, report, self.options)
+        self._replans = 0
+        self._roles_before = {}
+        if back.plan.next_leaders:
+            self._state.leader = back.plan.next_leaders[-1]
+        self._announce(report, "is back in service")
+
+    def _count(self, turn: Turn, report: NodeReport) -> None:
+        """End the turn. If the user stops the run because the command has failed, the node is not done."""
+        state = self._state
+        state.turn = None
+        report.state = NodeState.PENDING
+        left = [address for address in state.order if address != turn.address]
+        if turn.counts and left and not may_have_worked(turn.command_exit or 0):
+            self._ask_after_failure(turn, report, len(left))
+        if turn.counts:
+            state.restarted.append(turn.address)
+            state.order = left
+        if turn.address not in state.order:
+            report.state = NodeState.DONE
+        state.save()
+
+    def _ask_after_failure(self, turn: Turn, report: NodeReport, left: int) -> None:
+        failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
+        try:
+            self.options.confirm(f"{failure}. It would now run for {counted(left, 'more node')}")
+        except Refused:
+            raise Error(failure, advice="Fix the command; the next run starts it again for this node.") from None
+
+    def _put_back(self, node: Member, turn: Turn) -> Undrain:
+        while True:
+            back = self._plan_undrain(node, turn)
+            try:
+                back.carry_out(self._admin, self._database_for_test_write(back))
+                return back
+            except (Refused, PartlyDone) as error:
+                if not self._may_replan(back.plan, error):
+                    raise
+
+    def _may_replan(self, plan: Plan, error: Error) -> bool:
+        """Whether to plan again after a step was refused. A program that we do not know may change roles, too.
+
+        A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes.
+        """
+        changes_roles = any(isinstance(step, AssignStep) for step in plan.steps)
+        if not changes_roles or _has_check(plan) or self._replans >= _REPLANS:
+            return False
+        sleep(_REBALANCE)
+        view = self._admin.survey()
+        assert view.leader is not None
+        if plan.next_leaders and (view.leader.address != plan.next_leaders[-1] or view.cut_off):
+            return False
+        if plan.next_leaders:
+            self._state.leader = view.leader.address
+        self._replans += 1
+        self._admin.listener.notice(f"{error.reason}; planning this again")
+        return True
+
+    @contextmanager
+    def _patiently(self) -> Iterator[None]:
+        """A node that was down for long may need a copy of all databases, which takes longer than an election."""
+        target = self._admin.target
+        usual = target.wait
+        target.wait = self.options.wait
+        try:
+            yield
+        finally:
+            target.wait = usual
+
+    def _look_at(self, node: Member) -> tuple[Members, Member]:
+        """A look in which the node answers. Any other would not show its marker, which would then stay."""
+        for _ in range(_LOOKS):
+            _, members = self._admin.members()
+            node = still_present(members, node.id, node.address)
+            if node.answers:
+                return members, node
+            wait_until_back(self._admin, node)
+        raise Refused(f"{node.address} answers only now and then, so it stays drained", advice="Look at its log.")
+
+    def _plan_undrain(self, node: Member, turn: Turn) -> Undrain:
+        members, node = self._look_at(node)
+        if node.marker not in (None, DrainMarker(turn.marker)):
+            raise Refused(f"{node.address} was {node.marker}", advice="Wait until that maintenance has ended.")
+        back = Undrain(members, node, drain_records.find(node, members), self._roles_before, has_restarted=True)
+        if back.plan.dangers:
+            message = f"{node.address} cannot be undrained: {joined(*back.plan.dangers)}"
+            raise Refused(message, advice="Check the nodes.")
+        return back
+
+    def _database_for_test_write(self, back: Undrain) -> str | None:
+        """None for no test write."""
+        admin, address = self._admin, back.node.address
+        if not back.may_lag or not admin.policy.database:
+            return None
+        if reason := why_unsafe(address, admin.policy.database, admin.target, admin.listener):
+            admin.listener.notice(f"not checked: whether {address} has caught up; {reason}")
+            return None
+        return admin.policy.database
+
+    def _end_on_best_leader(self) -> None:
+        """All nodes are done, so a failure here is none of the rolling restart."""
+        try:
+            # One look may be delayed, and make a near node seem distant.
+            looks = [self._admin.members()[1] for _ in range(3)]
+            steps = [transfer_to_best(members) for members in looks]
+            if steps[-1] is not None and None not in steps:
+                self._admin.perform(Plan(looks[-1], [steps[-1]]))
+        except Error as error:
+            self._admin.listener.warning(f"the leadership may not be on the best voter: {error.message}")
+
+    def _keep_state(self) -> None:
+        state = self._state
+        if state.turn is None and not state.restarted and not state.former_leaders:
+            state.forget()  # the next run has nothing to go on with
+            return
+        with suppress(Error):  # the state that was saved last is safe to go on with, too
+            state.save()
+
+    def _announce(self, report: NodeReport, what: str) -> None:
+        _log.info("%s: %s", report.node.address, what)
+        place = list(self.reports).index(report.node.address) + 1
+        self._admin.listener.notice(f"[{place}/{len(self.reports)}] {report.name or report.node.address}: {what}")
+
+
+def _has_check(plan: Plan) -> bool:
+    return any(isinstance(step, QuorumCheckStep) for step in plan.steps)

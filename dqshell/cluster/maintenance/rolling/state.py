@@ -1,0 +1,252 @@
+"""Keep the state of a rolling restart in a file, so that it survives Ctrl-C, kill -9 and a reboot of this machine.
+
+Each cluster has a folder in the state directory. A run holds a lock on it, and replaces the file in it atomically. The
+file is written before each step that must not be repeated unknowingly, and removed when all nodes are done.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from enum import Enum
+from pathlib import Path
+from time import time
+from typing import Any
+
+from ....errors import ConfigurationError, Error, Refused, reason_of
+from ....system import directories, small_files
+from ....system.atomic_file import AtomicFile, explained, lock, sync_directory
+from ....system.shell_command import shell_command
+from ...planning.drain_records import digest, is_same_cluster
+from ...status.quorum import Member
+
+_VERSION = 1
+_FILE = "state.json"
+
+
+class Phase(Enum):
+    """How far the turn of a node has come."""
+
+    DRAINING = "draining"  # the command has not been started
+    RESTARTING = "restarting"  # the command may have been started, or a person was asked
+    RETURNING = "returning"  # the node was seen to have restarted, and may have the marker again
+
+
+@dataclass
+class Turn:
+    """The node that is being worked on.
+
+    marker        the weight that is its drain marker
+    command       the command that was started for it; "" if a person was asked
+    started       when that was, in seconds since 1970; 0 if never
+    process       identifies the command's process while it runs (see command.py); otherwise ""
+    command_exit  the exit code of the command; None if it is unknown
+    has_failed    the command is taken to have failed, so the next run starts it again
+    counts        False if the turn belongs to an earlier rolling restart, and is only brought to its end
+    """
+
+    address: str
+    marker: int
+    phase: Phase = Phase.DRAINING
+    command: str = ""
+    started: float = 0.0
+    process: str = ""
+    command_exit: int | None = None
+    has_failed: bool = False
+    counts: bool = True
+
+
+@dataclass
+class RunState:
+    """A rolling restart so far. Nodes are given by their addresses.
+
+    members         those of the cluster, by id
+    named           the nodes that the user has named; empty for all
+    command         the command with which the first node was restarted; None if that is unknown
+    has_ready       the run has a command that checks each node
+    order           the nodes that are left, in their order
+    restarted       the nodes that are done, in their order
+    turn            the node in between
+    leader          the node that was last seen to lead
+    heard           what the quorum checks have shown (see Findings)
+    former_leaders  see Policy
+    is_given_up     the user has undrained the node at which it stopped
+    updated         when it was saved, in seconds since 1970
+    """
+
+    path: Path
+    members: dict[int, str]
+    named: list[str]
+    command: str | None = None
+    has_ready: bool = False
+    order: list[str] = field(default_factory=list)
+    restarted: list[str] = field(default_factory=list)
+    turn: Turn | None = None
+    leader: str = ""
+    heard: dict[str, set[str]] = field(default_factory=dict)
+    former_leaders: set[str] = field(default_factory=set)
+    is_given_up: bool = False
+    updated: float = 0.0
+
+    def save(self) -> None:
+        """Raises ConfigurationError."""
+        self.updated = time()
+        facts = {
+            "version": _VERSION,
+            "members": {str(id): address for id, address in self.members.items()},
+            "named": self.named,
+            "command": self.command,
+            "has_ready": self.has_ready,
+            "order": self.order,
+            "restarted": self.restarted,
+            "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase.value},
+            "leader": self.leader,
+            "heard": {leader: sorted(voters) for leader, voters in self.heard.items()},
+            "former_leaders": sorted(self.former_leaders),
+            "is_given_up": self.is_given_up,
+            "updated": self.updated,
+        }
+        try:
+            with AtomicFile(str(self.path), replace=True) as atomic:
+                with explained("write", str(self.path)):
+                    atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
+                atomic.publish(private=True)  # the command may contain a secret
+        except Error as error:
+            raise _cannot_keep(error) from None
+
+    def forget(self) -> None:
+        with suppress(OSError):
+            self.path.unlink()
+            sync_directory(str(self.path.parent))
+
+
+def new(members: Sequence[Member], named: Sequence[str]) -> RunState:
+    """The state before the first node, not saved yet."""
+    return RunState(_folder(members) / _FILE, _addresses(members), sorted(named))
+
+
+def load(members: Sequence[Member]) -> RunState | None:
+    """The state that an earlier run has left for this cluster. Raises Refused if it cannot be read."""
+    path = _folder(members) / _FILE
+    if not os.path.lexists(path):
+        return None
+    state = _read(path)
+    if state is None:
+        try:
+            os.close(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+        except OSError as error:  # then --start-over would throw a sound state away
+            raise Refused(f"not done: cannot read {path}: {reason_of(error)}") from None
+        raise Refused(
+            f"not done: {path} is damaged or from a newer dqshell, so it is unknown which nodes were restarted",
+            advice=f"Undrain any node that `{shell_command('dqshell', 'health')}` shows as drained. "
+            "Then use --start-over.",
+        )
+    return state
+
+
+def readable(members: Sequence[Member]) -> RunState | None:
+    """The same, but None if it cannot be read."""
+    return _read(_folder(members) / _FILE)
+
+
+@contextmanager
+def only_run(members: Sequence[Member]) -> Iterator[None]:
+    """Be the only rolling restart of this cluster on this machine. Raises Refused, ConfigurationError."""
+    folder = _folder(members)
+    try:
+        with explained("write", str(folder)):
+            folder.mkdir(parents=True, exist_ok=True)
+            sync_directory(str(folder.parent))
+            descriptor = os.open(folder, os.O_RDONLY)
+    except Error as error:
+        raise _cannot_keep(error) from None
+    try:
+        if not _try_to_lock(descriptor):
+            message = "not done: another rolling restart of this cluster is running on this machine"
+            raise Refused(message, advice="Wait until it has ended.")
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def is_running(members: Sequence[Member]) -> bool:
+    """Whether a rolling restart of this cluster runs on this machine now."""
+    try:
+        descriptor = os.open(_folder(members), os.O_RDONLY)
+    except OSError:
+        return False
+    try:
+        return not _try_to_lock(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _try_to_lock(descriptor: int) -> bool:
+    try:
+        lock(descriptor)
+    except BlockingIOError:
+        return False
+    except OSError:
+        pass  # this file system has no locks; the drain markers still keep two runs apart
+    return True
+
+
+def _cannot_keep(error: Error) -> ConfigurationError:
+    return ConfigurationError(f"{error}; a rolling restart needs this to resume after an interruption")
+
+
+def _addresses(members: Sequence[Member]) -> dict[int, str]:
+    return {member.id: member.address for member in members}
+
+
+def _folder(members: Sequence[Member]) -> Path:
+    """That of an unfinished run, even if members were added or removed since; otherwise one for these members."""
+    base = Path(directories.state(), "rolling")
+    for path in sorted(base.glob(f"*/{_FILE}")):
+        state = _read(path)
+        if state is not None and is_same_cluster(state.members, members):
+            return path.parent
+    return base / digest(_addresses(members))
+
+
+def _read(path: Path) -> RunState | None:
+    try:
+        facts = json.loads(small_files.read(path))
+        if facts["version"] != _VERSION:
+            return None
+        return RunState(
+            path,
+            members={int(id): str(address) for id, address in facts["members"].items()},
+            named=list(map(str, facts["named"])),
+            command=facts.get("command"),  # earlier versions lack this key, and the next two
+            has_ready=bool(facts.get("has_ready")),
+            is_given_up=bool(facts.get("is_given_up")),
+            order=list(map(str, facts["order"])),
+            restarted=list(map(str, facts["restarted"])),
+            turn=_read_turn(facts["turn"]),
+            leader=str(facts["leader"]),
+            heard={leader: set(map(str, voters)) for leader, voters in facts["heard"].items()},
+            former_leaders=set(map(str, facts["former_leaders"])),
+            updated=float(int(facts["updated"])),  # int() refuses infinity and NaN
+        )
+    except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+        return None
+
+
+def _read_turn(facts: Any) -> Turn | None:
+    if facts is None:
+        return None
+    return Turn(
+        address=str(facts["address"]),
+        marker=int(facts["marker"]),
+        phase=Phase(facts["phase"]),
+        command=str(facts["command"]),
+        started=float(int(facts["started"])),
+        process=str(facts["process"]),
+        command_exit=None if facts["command_exit"] is None else int(facts["command_exit"]),
+        has_failed=bool(facts["has_failed"]),
+        counts=bool(facts["counts"]),
+    )

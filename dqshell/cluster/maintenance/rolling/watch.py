@@ -1,0 +1,90 @@
+"""Find out whether a node has really restarted.
+
+Neither the command's exit code nor a silent node tells that: `ssh ... reboot` often fails although it has worked, a
+machine may take minutes to shut down, and a node may merely be cut off. A node has restarted if our connection to it
+has ended, and it answers on a new one without the drain marker, which it kept only in memory.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from time import monotonic
+
+from ....driver import Connection, Listener, Network
+from ....driver.node.restart_marker import set_weight
+from ....errors import DatabaseError, Refused
+from ....system.interrupts import sleep
+from ...status.drain_marker import DrainMarker, read_marker
+
+_POLL = 0.1  # seconds between two questions to a node that must stay up
+
+
+class Sighting(Enum):
+    """What a look at the node shows."""
+
+    UNCHANGED = "is still running"
+    SILENT = "does not answer"
+    RESTARTED = "has restarted"
+
+
+class RestartWatch:
+    """Watches one node that has the drain `marker`. Close it afterwards."""
+
+    def __init__(self, address: str, marker: DrainMarker, network: Network, listener: Listener) -> None:
+        self._address = address
+        self._marker = marker
+        self._network = network
+        self._listener = listener
+        self._connection: Connection | None = None  # to the process that had the marker
+        self._has_warned = False
+
+    def look(self) -> Sighting:
+        """Raises Refused if somebody else has drained the node since."""
+        if self._connection is not None:
+            try:
+                self._keep_marker(self._connection)
+                return Sighting.UNCHANGED
+            except DatabaseError:
+                self.close()
+        try:
+            self._connection = self._network.connect(self._address)
+            found = read_marker(self._connection)
+        except DatabaseError:
+            self.close()
+            return Sighting.SILENT
+        if found == self._marker:
+            return Sighting.UNCHANGED
+        self.close()
+        if found is not None:
+            raise Refused(f"{self._address} was {found}", advice="Wait until that maintenance has ended.")
+        return Sighting.RESTARTED
+
+    def _keep_marker(self, connection: Connection) -> None:
+        """The same process still answers. So if the marker is gone, a person or a program has set a weight."""
+        if read_marker(connection) is not None:
+            return
+        set_weight(connection, self._marker.weight)
+        if not self._has_warned:
+            self._has_warned = True
+            self._listener.warning(f"{self._address} has lost its drain marker without a restart; it was set again")
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
+
+def stays_up(address: str, seconds: float, network: Network, listener: Listener) -> bool:
+    """Whether the node answers on one connection for this long. One that crashes and starts again does not."""
+    end = monotonic() + seconds
+    try:
+        with network.connect(address) as connection:
+            while monotonic() < end:
+                listener.waiting(f"{address} must stay up for another {end - monotonic():.0f} s")
+                sleep(_POLL)
+                connection.describe()
+    except DatabaseError:
+        return False
+    finally:
+        listener.waiting("")
+    return True

@@ -1,0 +1,149 @@
+"""Undrain a node: restore the roles and its weight, and wait until it has caught up."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ...driver import SPARE, VOTER
+from ...errors import NOTHING_CHANGED, Error
+from ...system.log import Logger
+from ..membership.administrator import Administrator
+from ..planning import drain_records
+from ..planning import plan as plans
+from ..planning.drain_records import DrainRecord
+from ..readiness.application import wait_for_heartbeat, wait_for_voters
+from ..readiness.catch_up import wait_until_caught_up
+from ..status.quorum import Member
+from ..status.survey import wait_until_followed
+
+_log = Logger(__name__)
+
+
+def wait_until_back(admin: Administrator, node: Member) -> None:
+    """Wait until a node that was down follows the leader again. Raises as `wait_until_followed` does."""
+    record = drain_records.find(node, admin.view.members())
+    had_data = _role_before(node, record) != SPARE and not admin.force
+    wait_until_followed(node.address, admin.target, admin.listener, had_data)
+
+
+def has_lent_vote(node: Member, members: Sequence[Member]) -> bool:
+    """Whether a member holds this node's vote without its application's knowledge. As the leader, that one sends no
+    heartbeats (see plan.may_lend_vote)."""
+    record = drain_records.find(node, members)
+    return node.keeps_role and record is not None and bool(record.changed)
+
+
+def _role_before(node: Member, record: DrainRecord | None) -> int:
+    if record is None or node.id not in record.roles:
+        return node.role
+    before, _ = record.roles[node.id]
+    return before
+
+
+class Undrain:
+    """How a node is undrained. This is decided before anything is done, once the node answers.
+
+    `roles_before`: more roles to restore than the `record` has, by id. `has_restarted`: a marker on the node is one
+    that a rolling restart has set again afterwards.
+
+    plan           the steps that restore the roles
+    role           the node's role afterwards
+    marker         the drain marker that the node still has, or None
+    is_early       the node has not restarted since it was drained
+    unaware        voters whose application may not know that they vote, and whose vote cannot be taken back
+    has_caught_up  whether that is certain afterwards, because it leads, gets its vote back, or was seen to
+    """
+
+    def __init__(
+        self,
+        members: Sequence[Member],
+        node: Member,
+        record: DrainRecord | None,
+        roles_before: Mapping[int, int] | None = None,
+        has_restarted: bool = False,
+    ) -> None:
+        self.record = record
+        self.marker = node.marker
+        self.is_early = node.marker is not None and not has_restarted
+        self.unaware: list[str] = []
+        self.node = node.changed(drained=False, marker=None)
+        self.members = [self.node if member.id == node.id else member for member in members]
+        roles = record.to_restore(self.members) if record else {}
+        if record is not None and node.is_managed:
+            roles = {id: role for id, role in roles.items() if id in record.changed}
+        elif not node.is_managed:
+            roles.update(roles_before or {})
+        if plans.may_lend_vote(node, members):
+            self.plan = plans.undrain(self.members, self.node, roles)
+        else:
+            self.plan = self._take_votes_back(roles)
+        self.role = next(member.role for member in self.plan.after if member.id == node.id)
+        # The leader confirms a promotion only when the node has everything.
+        self.has_caught_up = node.leads or (self.role == VOTER and node.role != VOTER)
+
+    def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
+        """Reverse a drain by an earlier version, which has changed roles without the application's knowledge.
+
+        The member that got the vote does not know of it, so it gets its former role back. The drained one would not
+        learn of a vote either, so the application chooses the next voter.
+        """
+        plan = plans.Plan(self.members, [])
+        for id, role in roles.items():
+            member = next(one for one in plan.after if one.id == id)
+            if member.role != VOTER or role == VOTER:
+                continue
+            demotion = plans.assign(plan.after, member, role)
+            if demotion.dangers:
+                self.unaware.append(member.address)
+            else:
+                plan = plans.Plan(self.members, [*plan.steps, *demotion.steps])
+        return plan
+
+    @property
+    def may_lag(self) -> bool:
+        """Whether only a test write can show that the node has caught up. A spare gets no data at all."""
+        return not self.has_caught_up and self.role != SPARE
+
+    def carry_out(self, admin: Administrator, database: str | None = None, awaits_application: bool = False) -> None:
+        """Raises as `change.carry_out` does.
+
+        `database`: where to make a test write; None for none. `awaits_application`: wait until that is back, too.
+        """
+        address = self.node.address
+        _log.info("undraining %s", address)
+        if self.plan.steps:
+            self._restore_roles(admin)
+        with admin.reporting_changes():
+            if self.plan.steps:
+                wait_until_followed(address, admin.target, admin.listener)
+            if awaits_application:
+                wait_for_heartbeat(address, admin.target, admin.listener)
+            if self.node.is_managed and self.role != _role_before(self.node, self.record):
+                wait_for_voters(admin.target, admin.listener)
+            if database is not None:
+                wait_until_caught_up(address, database, admin.target, admin.listener)
+                self.has_caught_up = True
+        if not self.plan.steps:
+            self._restore_weight(admin)  # last, so that the node stays drained if it does not catch up
+        if self.record is not None:
+            self.record.forget()
+        _log.info("%s is undrained", address)
+
+    def _restore_roles(self, admin: Administrator) -> None:
+        self._restore_weight(admin)  # first, because no plan relies on a node that has the marker
+        try:
+            admin.perform(self.plan)
+        except Error as error:
+            if self.marker is not None and error.exit_code in NOTHING_CHANGED:
+                admin.weigh(self.node, self.marker.weight)
+            raise
+
+    def _restore_weight(self, admin: Administrator) -> None:
+        weight = self.record.weight if self.record else 0
+        if self.is_early:
+            drain_records.note_early_undrain(self.node, self.members)
+        if self.marker is not None:
+            admin.weigh(self.node, weight)
+        elif weight and not self.node.weight:
+            # A restarted node has the weight 0. Any other was set since, by its program or a person, and stays.
+            admin.weigh(self.node, weight)

@@ -1,0 +1,127 @@
+"""Hold what the changes of one command share: the cluster, the rules, the listener, and what was done so far."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from ...driver import Listener
+from ...driver.node.restart_marker import set_weight
+from ...errors import Cancelled, DatabaseError, Error, Outcome, Refused
+from ...system.log import Logger
+from ..planning import drain_records
+from ..planning.plan import Plan
+from ..planning.policy import Policy
+from ..status.drain_marker import DrainMarker, read_marker, this_user
+from ..status.node import View
+from ..status.quorum import DRAINED_WEIGHT, Member
+from ..status.survey import survey
+from ..status.target import Target
+from .change import carry_out, with_progress
+
+_log = Logger(__name__)
+
+
+class Administrator:
+    """Looks at the cluster `target`, and changes it.
+
+    force      ignore safety checks
+    view       the latest look at the cluster
+    done       descriptions of all changes so far, as they were planned
+    taken      the steps of plans, as they were really done
+    is_proven  False if a node is given up although no quorum check has shown that the other voters can commit
+    """
+
+    def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool = False) -> None:
+        self.target = target
+        self.listener = listener
+        self.policy = policy
+        self.force = force
+        self.view = View([])
+        self.done: list[str] = []
+        self.taken: list[str] = []
+        self.is_proven = True
+
+    def survey(self, patient: bool = False) -> View:
+        """The cluster, with a leader that a majority names. `patient`: wait for a majority.
+
+        Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
+        """
+        is_first = not self.view.nodes
+        self.view = survey(self.target, self.listener, patient, self.policy.awaited)
+        for node in self.view.nodes:
+            if node.has_unknown_role:
+                raise Refused(
+                    f"not done: the role of {node.address} is {node.role_name}, so dqshell cannot tell what is safe",
+                    advice="Use a newer dqshell, or the application's own tools.",
+                )
+        if is_first:
+            self.policy.report_unknown_names(self.view, self.listener)
+        return self.view
+
+    def members(self, patient: bool = False) -> tuple[View, list[Member]]:
+        """The same, and its members with all that is known about them."""
+        view = self.survey(patient)
+        return view, self.known_members()
+
+    def known_members(self) -> list[Member]:
+        """The members of the latest view."""
+        members = drain_records.marked(self.policy.members(self.view))
+        return [self._with_marker(member, members) for member in members]
+
+    def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:
+        if member.weight != DRAINED_WEIGHT or member.replaced:
+            return member
+        seen = next(node for node in self.view.nodes if node.address == member.address)
+        marker = seen.drain_marker or DrainMarker(DRAINED_WEIGHT)
+        # With sudo, several people share one state directory.
+        is_ours = not marker.is_rolling and marker.user in ("", this_user())
+        return member.changed(marker=marker, drained_here=is_ours and drain_records.find(member, members) is not None)
+
+    def marker_of(self, node: Member) -> DrainMarker | None:
+        """The drain marker that a node has now; None if it has none, or does not answer."""
+        if not node.answers:
+            return None
+        try:
+            with self.target.network.connect(node.address) as connection:
+                return read_marker(connection)
+        except DatabaseError:
+            return None
+
+    def perform(self, plan: Plan) -> None:
+        """Carry out a plan. Raises as `change.carry_out` does."""
+        if not carry_out(
+            plan, self.target, self.listener, force=self.force, policy=self.policy, note=self.taken.append
+        ):
+            self.is_proven = False
+        self.done += map(str, plan.steps)
+
+    def weigh(self, node: Member, weight: int) -> None:
+        """Set a node's weight, or its drain marker. A node that does not answer needs none: it counts as down."""
+        if not node.answers:
+            return
+        _log.info("setting the weight of %s to %d", node.address, weight)
+        try:
+            with self.target.network.connect(node.address) as connection:
+                set_weight(connection, weight)
+        except Error as error:
+            kept = "may have kept" if error.outcome is Outcome.UNKNOWN else "has kept"
+            self.listener.notice(f"{node.address} {kept} its old weight: {error.message}")
+
+    @contextmanager
+    def reporting_changes(self) -> Iterator[None]:
+        """Add the changes done so far to any error, and never claim that nothing was changed if something was."""
+        try:
+            yield
+        except (Error, Cancelled) as error:
+            if not self.done:
+                raise
+            raise with_progress(error, self.done) from None
+
+
+def still_present(members: Sequence[Member], id: int | None, address: str) -> Member:
+    """The member with this id among the present ones. Raises Refused if it is no longer a member."""
+    for found in members:
+        if found.id == id:
+            return found
+    raise Refused(f"{address} is not a member of this cluster")

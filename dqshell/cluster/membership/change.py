@@ -1,0 +1,162 @@
+"""Carry out a plan, step by step. If a step fails, the error tells which ones were done."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from time import monotonic
+
+from ...driver import VOTER, Listener
+from ...errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partly_done
+from ...system.log import Logger
+from ...wording import joined, listed
+from ..leadership import transfer
+from ..leadership.quorum_check import QuorumCheckStep, check_without
+from ..planning.choice import best_leader
+from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
+from ..planning.policy import Policy
+from ..status.findings import CHECK_THE_NETWORK
+from ..status.node import View
+from ..status.quorum import Standing
+from ..status.survey import PatientPoller
+from ..status.target import Target
+from .member_change import MemberChange
+
+_log = Logger(__name__)
+
+
+def carry_out(
+    plan: Plan,
+    target: Target,
+    listener: Listener,
+    *,
+    force: bool = False,
+    policy: Policy | None = None,
+    note: Callable[[str], object] = str,
+) -> bool:
+    """Do all steps. Each may take `target.wait` seconds, or longer if nodes that were asked in time take longer to
+    answer. The listener hears about each step. Returns False if a quorum check failed, and `force` went on without it.
+    `note` gets each step as it was really done, because another node than the planned one may take the leadership.
+
+    Raises Refused before the first step if it has become dangerous (unless `force`), and PartlyDone before a later one;
+    OperationalError if the leader rejected a request; TimedOut; NoLeader; OutcomeUnknown if the result of a step cannot
+    be found out.
+    """
+    everyone = target.reached_through([*(member.address for member in plan.before), *target.addresses])
+    runner = _StepRunner(everyone, listener, policy or Policy(), force)
+    texts = [str(step) for step in plan.steps]
+    for number, (step, members_after) in enumerate(zip(plan.steps, plan.states[1:], strict=True)):
+        _log.info("step %d of %d: %s", number + 1, len(texts), step)
+        begun = monotonic()
+        try:
+            result = runner.run(step, Standing(members_after))
+        except (Error, Cancelled) as error:
+            _log.info("step %d has failed: %s", number + 1, type(error).__name__)
+            if number == 0:
+                raise
+            raise with_progress(error, texts[:number], texts[number:]) from None
+        _log.info("step %d is done: %s", number + 1, result)
+        note(result)
+        listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")
+    return runner.is_proven
+
+
+def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[str] = ()) -> Error:
+    """The error as `partly_done`, with the steps around it. It may itself come from the middle of a step."""
+    inner = Partial("")
+    if isinstance(error, Error) and error.partial is not None:
+        inner = error.partial
+    return partly_done(error, Partial(joined(*done, inner.done), inner.unknown, joined(inner.left, *left)))
+
+
+class _StepRunner:
+    """Carries out the steps of one plan. `is_proven`: False once a quorum check has failed."""
+
+    def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool) -> None:
+        self._target = target
+        self._listener = listener
+        self._policy = policy
+        self._force = force
+        self.is_proven = True
+
+    def run(self, step: AssignStep | AddStep | TransferStep, planned: Standing) -> str:
+        """Returns what was done. `planned`: the expected state of the cluster afterwards."""
+        if isinstance(step, QuorumCheckStep):
+            return self._check_quorum(step)
+        if isinstance(step, TransferStep):
+            leader = self._move_leadership(step)
+            return str(step) if leader == step.address else f"{leader} leads"
+        if isinstance(step, AssignStep) and step.role != VOTER:
+            self._free_from_leadership(step)
+        expected = None if self._force else planned
+        MemberChange(step, self._target, self._listener, expected, self._policy.awaited).carry_out()
+        return str(step)
+
+    def _check_quorum(self, step: QuorumCheckStep) -> str:
+        try:
+            return check_without(step, self._target, self._listener, self._policy)
+        except Refused as error:
+            if not self._force:
+                raise
+            self._listener.caveat(f"forced, although {step.failure}")
+            self._listener.detail(error.advice)
+        self.is_proven = False
+        return f"{self._move_leadership(step)} leads"
+
+    def _free_from_leadership(self, step: AssignStep) -> None:
+        """Move the leadership away from a node that is about to lose its vote.
+
+        The plan contains a step for that, unless the node became the leader after the plan was made.
+        """
+        view = self._look()
+        next_leader = best_leader(self._policy.members(view), {step.id})
+        if view.leader is not None and view.leader.id == step.id and next_leader is not None:
+            first = TransferStep(next_leader.id, next_leader.address, step.id)
+            what_then = transfer.consequence(step.address, self._target.network)
+            self._listener.notice(f"{step.address} leads now, so first: {first}; {what_then}")
+            self._move_leadership(first)
+
+    def _move_leadership(self, step: TransferStep) -> str:
+        """Move the leadership, if the node still has it. Returns the address of the leader afterwards."""
+        view = self._look()
+        assert view.leader is not None
+        if view.leader.id != step.source:
+            return view.leader.address
+        # If the planned node has failed since, any other voter will do.
+        is_able = any(one.id == step.id and one.role == VOTER and one.online for one in view.members())
+        planned = transfer.plan(view, step.address if is_able else None, policy=self._policy)
+        try:
+            leader, _ = transfer.move(
+                planned, self._target, self._listener, anywhere=True, policy=self._policy, one_election=True
+            )
+        except LeaderElsewhere as error:
+            if error.leader != view.leader.address:
+                raise
+            raise Refused(
+                f"not done: {planned.next_leader.address} did not get enough votes, so there was no leader for "
+                f"{error.gap / 1000:.0f} s; {error.leader} leads again",
+                advice=f"{CHECK_THE_NETWORK} If they do, try again when there are fewer writes.",
+            ) from None
+        if not self._force:
+            self._check_that_it_is_heard(leader, view)
+        return leader
+
+    def _check_that_it_is_heard(self, leader: str, before: View) -> None:
+        """Give the leadership back, and raise Refused, if the new leader has a majority only with the old one."""
+        assert before.leader is not None
+        old = before.leader.address
+        view = self._look()
+        followed = {member.address for member in before.members() if member.online}
+        deaf = [node.address for node in view.cut_off if node.address in followed]
+        following = [node for node in view.voters if node.named_leader == leader and node.address != old]
+        if not deaf or len(following) >= view.quorum:
+            return
+        error = Refused(
+            f"not done: {listed(deaf)} got no messages from the new leader {leader}", advice=CHECK_THE_NETWORK
+        )
+        if old in self._policy.former_leaders:
+            raise partly_done(error, Partial(f"move the leadership to {leader}"))
+        transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
+        raise error.amended(detail=f"{old} leads again")
+
+    def _look(self) -> View:
+        return PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()

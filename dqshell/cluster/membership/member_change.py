@@ -1,0 +1,265 @@
+"""Make one change of the members: check it again, send it to the leader, and see in the list that it is done.
+
+A step describes the result, so it is safe to repeat: if an answer is lost, the members show whether the step took
+effect, and it is sent again only if not. The list of a leader that a majority of the voters names is complete.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ...driver import VOTER, Connection, Listener
+from ...driver.quirks.releases import REFUSES_LARGE_MESSAGES, identify
+from ...errors import (
+    Abandoned,
+    AdministrationFailed,
+    Cancelled,
+    DatabaseError,
+    Error,
+    Interrupted,
+    MembershipChanging,
+    NoLeader,
+    OperationalError,
+    OutcomeUnknown,
+    Refused,
+    TimedOut,
+)
+from ...system.log import Logger
+from ...system.shell_command import shell_command
+from ..planning.plan import AddStep, AssignStep
+from ..status.node import Node, View
+from ..status.quorum import Standing
+from ..status.survey import PatientPoller, roles_of
+from ..status.target import Target
+
+_log = Logger(__name__)
+
+_TRANSFER = (
+    "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Use --wait 90, or "
+    "transfer the leadership if there is another voter."
+)
+
+_NO_CONNECTION = "no connection to remote server available"
+
+# libraft's messages if it refuses a change before it writes to the log (raft_strerror). For an unknown node, the
+# message depends on the version. After other failures, such as a full disk, the next leader may have the change.
+_REFUSALS = frozenset(
+    (
+        "server ID is not valid",
+        "server ID already in use",
+        "server address already in use",
+        "server role is not valid",
+        _NO_CONNECTION,
+    )
+)
+
+
+class MemberChange:
+    """One step in progress.
+
+    `planned`: the expected state of the cluster after it; None if that does not matter. `awaited`: see PatientPoller.
+
+    What is known about the requests so far decides how a failure is reported:
+
+        _accepted  _doubt   the step
+        False      None     was not done, and will not happen by itself
+        False      error    may still happen: the answer to a request was lost
+        True       None     may still happen: a leader has confirmed it, but no majority lists it yet
+    """
+
+    def __init__(
+        self,
+        step: AssignStep | AddStep,
+        target: Target,
+        listener: Listener,
+        planned: Standing | None,
+        awaited: Collection[str] = (),
+    ) -> None:
+        self._step = step
+        self._target = target
+        self._listener = listener
+        self._planned = planned
+        self._clock = PatientPoller(target, listener, awaited)
+        self._accepted = False
+        self._doubt: OutcomeUnknown | None = None
+        self._cause: Error | None = None  # the error of the last request
+        self._outdated = ""  # the leader's address, if most voters list other members than it does
+
+    def carry_out(self) -> None:
+        try:
+            view = self._look()
+            while not self._is_applied(view):
+                self._request_if_needed(view)
+                has_time = self._clock.keep_waiting(f"waiting: {self._step}")
+                view = self._look()
+                if not has_time and not self._is_applied(view):
+                    raise self._timed_out()
+        except Cancelled:
+            kind = Abandoned if self._may_happen else Interrupted
+            raise kind(f"interrupted: {self._step}; {self._progress()}", advice="Check the nodes.") from None
+        self._listener.waiting("")
+        if self._doubt:
+            self._listener.notice(f"it took effect: {self._step}")
+
+    def _request_if_needed(self, view: View) -> None:
+        assert view.leader is not None
+        # The next leader may lack what an earlier one has accepted, permanently (libraft before 0.18,
+        # appendFollowerCb). So the present leader's list decides whether to send it again.
+        is_taken = self._accepted and self._step.is_done(roles_of(view.leader.members))
+        # A change is applied to the leader's own list. So it would undo an earlier one that is missing there.
+        self._outdated = "" if _is_shared(view, self._step.id) else view.leader.address
+        if not is_taken and not self._outdated:
+            self._check_safety(view)
+            self._request(view)
+
+    @property
+    def _may_happen(self) -> bool:
+        """Whether a request may take effect later. The members cannot deny it: until another change succeeds, the next
+        leader may still have the request in its log."""
+        return self._accepted or self._doubt is not None
+
+    def _look(self) -> View:
+        try:
+            return self._clock.look_with_leader()
+        except NoLeader as error:
+            if self._may_happen:
+                advice = "Check the nodes when there is a leader again."
+                raise self._unknown(f"and there is {error.message}", advice) from None
+            raise
+
+    def _is_applied(self, view: View) -> bool:
+        """Whether the leader and a majority of the voters list the result."""
+        assert view.leader is not None
+        listing = [node for node in view.voters if self._step.is_done(roles_of(node.members))]
+        return self._step.is_done(roles_of(view.leader.members)) and len(listing) >= view.quorum
+
+    def _check_safety(self, view: View) -> None:
+        """Check whether the step is still safe. Somebody else may have changed the cluster, or a node may have died."""
+        if self._planned is None:
+            return
+        dangers = self._step.dangers(view.members())
+        now = Standing(view.members())
+        after = Standing(self._step.applied(view.members()))
+        if after.voters < now.voters and after.tolerates < self._planned.tolerates:
+            dangers.append(f"that would tolerate fewer failures than planned: {after}")
+        if dangers and self._may_happen:
+            raise self._unknown(f"not retried, because {'; '.join(dangers)}")
+        if dangers:
+            raise Refused(
+                f"not done: {self._step}: {'; '.join(dangers)}",
+                advice="The cluster has changed since this was planned. Check the nodes, then try again.",
+            )
+
+    def _request(self, view: View) -> None:
+        """Send the request to the leader, and note the answer."""
+        assert view.leader is not None
+        address = view.leader.address
+        if self._doubt:
+            self._listener.notice(f"no effect so far, retrying: {self._step}")
+        try:
+            with self._target.network.connect(address) as connection:
+                if roles_of(connection.cluster()) != roles_of(view.leader.members):
+                    return  # somebody else was faster, so the check was made for another state
+                self._send_on(connection)
+        except Abandoned:
+            raise
+        except DatabaseError as error:
+            self._note_failure(error, view.leader)
+
+    def _send_on(self, connection: Connection) -> None:
+        # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
+        timeout = max(round(self._clock.left, 1), self._target.network.timeout)
+        _log.info("asking %s to %s", connection.address, self._step)
+        try:
+            _send(connection, self._step, timeout)
+        except Cancelled:
+            message = f"interrupted while {connection.address} was about to {self._step}"
+            raise Abandoned(message, advice="Check the nodes: it may have.") from None
+        _log.info("%s has accepted the change", connection.address)
+        self._accepted = True
+        self._doubt = self._cause = None
+
+    def _note_failure(self, error: DatabaseError, leader: Node) -> None:
+        """Raise if the leader has refused the step for good. Otherwise it will be looked for, and sent again."""
+        _log.info("the request to %s has failed: %s, code %s", leader.address, type(error).__name__, error.code)
+        self._cause = error
+        if not self._is_refusal(error, leader):
+            if isinstance(error, OutcomeUnknown):
+                self._doubt = error
+                self._listener.notice(f"{leader.address}: {error.message}; checking whether the change took effect")
+            return
+        if self._is_applied(self._look()):
+            return  # an earlier request, or somebody else, has done it
+        if self._may_happen:
+            raise self._unknown(f"another attempt failed: {leader.address}: {error.message}") from None
+        advice = self._about_the_data() if error.reason == _NO_CONNECTION else None
+        message = f"{leader.address} did not {self._step}: {error.message}; it did not take effect"
+        raise OperationalError(message, code=error.code, advice=advice) from None
+
+    def _is_refusal(self, error: DatabaseError, leader: Node) -> bool:
+        """Whether the leader has certainly written nothing to its log."""
+        is_unknown_node = isinstance(self._step, AssignStep) and self._step.id not in roles_of(leader.members)
+        return isinstance(error, AdministrationFailed) and (is_unknown_node or error.reason in _REFUSALS)
+
+    def _timed_out(self) -> Error:
+        message = f"not done after {self._clock.elapsed:.0f} s: {self._step}; {self._progress()}"
+        advice = "Check the nodes before you try again; --wait allows more time."
+        if isinstance(self._step, AssignStep) and self._step.role == VOTER:
+            advice += f" {self._about_the_data()} {_TRANSFER}"
+        elif isinstance(self._cause, MembershipChanging):
+            advice += f" {_TRANSFER}"
+        if self._outdated:
+            nodes = shell_command("dqshell", "nodes")
+            advice = f"If `{nodes}` keeps showing different lists, transfer the leadership to another voter. {advice}"
+        if self._doubt:
+            return type(self._doubt)(message, advice=advice)
+        return TimedOut(message, advice=advice)
+
+    def _about_the_data(self) -> str:
+        """Why a node may never get its data."""
+        text = (
+            "The leader must reach the node, and send it all databases. That never works if the node was added with "
+            "another id than it runs with: then remove it."
+        )
+        try:
+            with self._target.network.connect(self._step.address, 1.0) as connection:
+                may_refuse = identify(connection).may(REFUSES_LARGE_MESSAGES)
+        except Error:
+            return text
+        if may_refuse:
+            text += " With dqlite 1.18.7 or later, a node refuses more than 500 MiB of data."
+        return text
+
+    def _unknown(self, why: str, advice: str = "Check the nodes.") -> OutcomeUnknown:
+        """The error if we give up although the step may still happen."""
+        kind = type(self._doubt) if self._doubt else OutcomeUnknown
+        return kind(f"{self._step}: {self._progress()}; {why}", advice=advice)
+
+    def _progress(self) -> str:
+        if self._accepted:
+            return "the leader had accepted it"
+        if self._doubt:
+            return f"{self._doubt.message}, and it may still happen"
+        if isinstance(self._cause, MembershipChanging):
+            return "another change is under way, and this one has not begun"
+        if self._cause is not None:
+            return f"it was not done: {self._cause.message}"
+        if self._outdated:
+            return f"it was not sent, because most voters list other members than {self._outdated}, which leads"
+        return "it was not sent"
+
+
+def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) -> None:
+    if isinstance(step, AddStep):
+        connection.add(step.id, step.address)
+    elif step.role is None:
+        connection.remove(step.id)
+    else:
+        connection.assign(step.id, step.role, timeout)
+
+
+def _is_shared(view: View, id: int) -> bool:
+    """Whether a majority of the voters list the same members as the leader, ignoring the one with this id."""
+    assert view.leader is not None
+    listed = roles_of(view.leader.members) | {id: None}
+    return sum(roles_of(node.members) | {id: None} == listed for node in view.voters) >= view.quorum

@@ -1,0 +1,220 @@
+"""Records of drained nodes: what `drain` changed, so that `undrain` can restore it.
+
+The state directory has a file for each drained node. Each holds all members, because ids alone do not identify a
+cluster: the first node of every cluster has the same id. An empty file beside them tells that a node was undrained
+before it had restarted.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
+from math import isfinite
+from time import time
+from typing import TYPE_CHECKING
+
+from ...driver import ROLE_NAMES, VOTER
+from ...errors import ConfigurationError, Error
+from ...system import directories, small_files
+from ...system.atomic_file import AtomicFile, explained, lock
+from ...system.interrupts import sleep
+from ..status.quorum import Member
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+@dataclass(eq=False)
+class DrainRecord:
+    """What one drain changed.
+
+    id       the drained node
+    members  the addresses of all members, by id
+    roles    each member's role before and after the drain, by id
+    weight   the node's weight before the drain
+    when     seconds since 1970
+    """
+
+    path: Path
+    id: int
+    members: dict[int, str]
+    roles: dict[int, tuple[int, int]]
+    weight: int
+    when: float
+
+    def note(self, id: int, before: int, after: int) -> None:
+        """Note a change of a member's role before it happens. After several drains, the oldest role is restored."""
+        earlier = self.roles.get(id)
+        if earlier is not None and earlier[1] == before:
+            before = earlier[0]
+        self.roles[id] = (before, after)
+
+    def to_restore(self, members: Iterable[Member]) -> dict[int, int]:
+        """The roles to restore, by id.
+
+        A member whose role was changed after the drain keeps it. But the drained node always gets its vote back,
+        because applications change the roles of nodes that are down.
+        """
+        now = {member.id: member.role for member in members}
+        roles = {}
+        for id, (before, after) in self.roles.items():
+            has_lost_its_vote = id == self.id and before == VOTER and now.get(id) not in (None, VOTER)
+            if now.get(id) == after or has_lost_its_vote:
+                roles[id] = before
+        return roles
+
+    @property
+    def changed(self) -> list[int]:
+        """The ids of the members whose roles the drain itself has changed."""
+        return [id for id, (before, after) in self.roles.items() if before != after]
+
+    def save(self) -> None:
+        """Write the record atomically. Raises ConfigurationError."""
+        facts = {
+            "id": str(self.id),
+            "members": {str(id): address for id, address in self.members.items()},
+            "roles": {str(id): role for id, role in self.roles.items()},
+            "weight": self.weight,
+            "when": self.when,
+        }
+        try:
+            with explained("write", str(self.path)):
+                self.path.parent.mkdir(parents=True, exist_ok=True)
+            with AtomicFile(str(self.path), replace=True) as atomic:
+                atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
+                atomic.publish()
+        except Error as error:
+            raise ConfigurationError(f"{error}; undrain needs this file to reverse the drain") from None
+
+    def replace_with(self, earlier: DrainRecord | None) -> None:
+        """Restore the record that existed before this one was saved."""
+        if earlier is not None:
+            with suppress(ConfigurationError):
+                earlier.save()
+        if earlier is None or earlier.path != self.path:
+            self.forget()
+
+    def forget(self) -> None:
+        with suppress(OSError):
+            self.path.unlink()
+
+
+def new(node: Member, members: Iterable[Member]) -> DrainRecord:
+    """A new, empty record of `node`, not saved yet."""
+    addresses = {member.id: member.address for member in members}
+    weight = node.weight
+    if weight is None or node.drained:
+        weight = 0  # the real one is unknown
+    return DrainRecord(_directory() / f"{node.id:x}-{digest(addresses)}.json", node.id, addresses, {}, weight, time())
+
+
+def digest(addresses: Mapping[int, str]) -> str:
+    """A short name for the cluster with these members, by id."""
+    import hashlib  # loads OpenSSL
+
+    return hashlib.sha256(json.dumps(sorted(addresses.items())).encode()).hexdigest()[:12]
+
+
+def is_same_cluster(recorded: Mapping[int, str], members: Iterable[Member]) -> bool:
+    """Whether at least half of the recorded members, by id, are still members."""
+    now = {(member.id, member.address) for member in members}
+    return 2 * len(now & recorded.items()) >= len(recorded)
+
+
+def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:
+    """The newest record of this node in this cluster."""
+    found = [record for record in _records_of(node) if is_same_cluster(record.members, members)]
+    return max(found, key=lambda record: record.when, default=None)
+
+
+def forget(node: Member) -> None:
+    """Delete the records of the node with this id and address."""
+    for record in _records_of(node):
+        record.forget()
+
+
+def marked(members: Sequence[Member]) -> list[Member]:
+    """The members, with those drained that this machine has recorded so, unless their role has changed since.
+
+    A restarted node has lost the drain marker, which other machines rely on.
+    """
+
+    def is_drained(member: Member) -> bool:
+        record = find(member, members)
+        if record is None:
+            return False
+        _, drained_role = record.roles.get(member.id, (member.role, member.role))
+        return drained_role == member.role
+
+    return [member.changed(drained=True) if is_drained(member) else member for member in members]
+
+
+def note_early_undrain(node: Member, members: Sequence[Member]) -> None:
+    """Remember that the node is undrained before it has restarted. Its machine may be shutting down."""
+    with suppress(OSError):
+        _directory().mkdir(parents=True, exist_ok=True)
+        _note_of(node, members).touch()
+
+
+def early_undrain(node: Member, members: Sequence[Member]) -> float | None:
+    """When that was last noted, in seconds since 1970; None if not since its last drain."""
+    try:
+        return _note_of(node, members).stat().st_mtime
+    except OSError:
+        return None
+
+
+def forget_early_undrain(node: Member, members: Sequence[Member]) -> None:
+    with suppress(OSError):
+        _note_of(node, members).unlink()
+
+
+def _note_of(node: Member, members: Sequence[Member]) -> Path:
+    return _directory() / f"{node.id:x}-{digest({one.id: one.address for one in members})}.undrained"
+
+
+@contextmanager
+def one_at_a_time() -> Iterator[None]:
+    """Allow only one drain at a time on this machine, if its file system supports locks."""
+    with ExitStack() as stack:
+        with suppress(OSError):
+            _directory().mkdir(parents=True, exist_ok=True)
+            descriptor = os.open(_directory(), os.O_RDONLY)
+            stack.callback(os.close, descriptor)
+            while True:
+                try:
+                    lock(descriptor)
+                    break
+                except BlockingIOError:
+                    sleep(0.05)
+        yield
+
+
+def _records_of(node: Member) -> list[DrainRecord]:
+    """The undamaged records of the node with this id and address."""
+    records = map(_read, _directory().glob(f"{node.id:x}-*.json"))
+    return [record for record in records if record is not None and record.members.get(node.id) == node.address]
+
+
+def _read(path: Path) -> DrainRecord | None:
+    try:
+        facts = json.loads(small_files.read(path))
+        members = {int(id): str(address) for id, address in facts["members"].items()}
+        roles = {int(id): (int(before), int(after)) for id, (before, after) in facts["roles"].items()}
+        weight = int(facts["weight"])
+        when = float(facts["when"])
+        have_names = all(0 <= role < len(ROLE_NAMES) for both in roles.values() for role in both)
+        if have_names and 0 <= weight < 1 << 64 and isfinite(when):
+            return DrainRecord(path, int(facts["id"]), members, roles, weight, when)
+    except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+        pass
+    return None  # somebody or the disk has damaged it
+
+
+def _directory() -> Path:
+    from pathlib import Path
+
+    return Path(directories.state(), "drained")

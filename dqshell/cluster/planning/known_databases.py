@@ -1,0 +1,91 @@
+"""Find the application's databases without creating one. On some servers, opening a second one leads to a crash."""
+
+from __future__ import annotations
+
+from ...driver import SPARE, Network
+from ...driver.node.crashes import may_ask_another
+from ...driver.quirks.refusals import check_database
+from ...driver.quirks.releases import CRASHES_ON_DUMP, MIXES_DATABASES, identify
+from ...driver.routing.databases import found_by
+from ...driver.routing.member_releases import members_that_may
+from ...errors import DatabaseError, EndangersServer, Interrupted
+from ..status.node import View
+from .policy import Policy
+
+
+def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
+    """The databases that may be opened unasked, because they are known to exist. Never fails.
+
+    That is the one in the settings, if there is one. Otherwise they are those that this user has used in this cluster,
+    the one that was found last first.
+    """
+    if policy.existing is None:
+        policy.existing = _look_up(view, network, policy)
+    return policy.existing
+
+
+def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
+    if not policy.database:
+        return _vouched_for(view, network, policy)
+    try:
+        return [policy.database] if is_there(policy.database, view, network, policy, is_asked_for=False) else []
+    except Interrupted:
+        raise
+    except (DatabaseError, EndangersServer):
+        return []
+
+
+def _vouched_for(view: View, network: Network, policy: Policy) -> list[str]:
+    assert view.leader is not None
+    names = [] if policy.databases is None else policy.databases.surely_there(view.leader.members)
+    product = network.product
+    if product is not None and network.transport == product.transport:  # its own server has let us in
+        return list(dict.fromkeys([product.database, *names]))
+    return names
+
+
+def is_there(database: str, view: View, network: Network, policy: Policy, is_asked_for: bool = True) -> bool:
+    """As `has_database`, but no node is asked twice, or about the application's own. Raises DatabaseError."""
+    assert view.leader is not None
+    if database in _vouched_for(view, network, policy):
+        return True
+    if not has_database(database, view, network, is_asked_for):
+        return False
+    if policy.databases is not None:
+        policy.databases.add(database, view.leader.members)
+    return True
+
+
+def has_database(database: str, view: View, network: Network, is_asked_for: bool = True) -> bool:
+    """Whether the cluster has the database. Raises DatabaseError.
+
+    Followers are asked first, because a node copies the database for its answer. From 1.18.3 on, only the leader can
+    tell, by opening it. A missing one is then in its snapshots, which other members may get. So it does that only if
+    that is safe for all of them, or if no older one can tell and the user has asked for work in this database.
+    """
+    check_database(database)
+    has_one_denied = False
+    for node in view.nodes:
+        if node.is_leader or not node.is_online or node.role in (None, SPARE):
+            continue
+        try:
+            if _tells_without_opening(node.address, network):
+                if found_by(database, node.address, network) == database:
+                    return True
+                has_one_denied = True
+        except DatabaseError as error:
+            if isinstance(error, Interrupted) or not may_ask_another(error):
+                raise
+    leader = view.leader
+    if leader is None:
+        return False
+    can_do_without = has_one_denied or not is_asked_for
+    would_open = not _tells_without_opening(leader.address, network)
+    if would_open and can_do_without and members_that_may(MIXES_DATABASES, leader.members, network):
+        return False
+    return found_by(database, leader.address, network, leads=True) == database
+
+
+def _tells_without_opening(address: str, network: Network) -> bool:
+    with network.connect(address) as connection:
+        return not identify(connection).may(CRASHES_ON_DUMP)

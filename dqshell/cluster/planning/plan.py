@@ -1,0 +1,349 @@
+"""Plan changes of the membership before anything is done, with pure functions over plain data.
+
+A plan is a list of steps. Each step knows how it changes the members, and what would be dangerous about it in a given
+state. So the plan can be checked at each step in advance, and again before each step while it is carried out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ...driver import ROLE_NAMES, SPARE, VOTER
+from ...wording import listed, plural
+from ..status.quorum import Member, Standing
+from .choice import best_leader, substitute
+
+Members = Sequence[Member]
+
+
+@dataclass(eq=False)
+class AssignStep:
+    """Give the member `id` another role, or remove it (None)."""
+
+    id: int
+    address: str
+    role: int | None
+
+    def __str__(self) -> str:
+        if self.role is None:
+            return f"remove {self.address} from the cluster"
+        return f"make {self.address} a {ROLE_NAMES[self.role]}"
+
+    def is_done(self, roles: Mapping[int, int]) -> bool:
+        """Whether a list of members (roles by id) shows that the step was done."""
+        return roles.get(self.id) == self.role
+
+    def applied(self, members: Members) -> list[Member]:
+        """The members after the step."""
+        if self.role is None:
+            return [member for member in members if member.id != self.id]
+        return [member.changed(role=self.role) if member.id == self.id else member for member in members]
+
+    def dangers(self, members: Members) -> list[str]:
+        """Reasons not to do the step now; empty if there are none."""
+        if self.role == VOTER:
+            return [*self._dangers_to_quorum(members), *self._dangers_of_promotion(members)]
+        return [*self._dangers_to_leader(members), *self._dangers_to_quorum(members)]
+
+    def _dangers_to_leader(self, members: Members) -> list[str]:
+        if not any(member.id == self.id and member.leads for member in members):
+            return []
+        if best_leader(members, {self.id}) is None:
+            return [f"{self.address} leads, and no other voter answers to take over"]
+        return [f"{self.address} leads: the leadership has to move first"]
+
+    def _dangers_to_quorum(self, members: Members) -> list[str]:
+        after = self.applied(members)
+        if not Standing(after).voters:
+            return [f"{self.address} is the last voter"]
+        if Standing(members).works and not Standing(after).works:
+            return [f"the quorum would be lost: {Standing(after)}"]
+        # Drained nodes may go down at any time, so the quorum must not come to depend on them.
+        at_worst = Standing(_without_drained(after))
+        if Standing(_without_drained(members)).works and not at_worst.works:
+            return [f"{_while_down(after)}, the quorum would be lost: {at_worst}"]
+        return []
+
+    def _dangers_of_promotion(self, members: Members) -> list[str]:
+        found = []
+        if any(member.id == self.id and not member.online for member in members):
+            found.append(f"{self.address} does not answer, so it cannot catch up")
+        down = [member.absence for member in members if member.role == VOTER and not member.online]
+        if down:
+            found.append(f"{', '.join(down)}: no voter can be added while another one is down")
+        return found
+
+
+@dataclass(eq=False)
+class AddStep:
+    """Add a node as a spare, which takes part in nothing."""
+
+    id: int
+    address: str
+    online: bool = True
+
+    def __str__(self) -> str:
+        return f"add {self.address} as a spare, with the id {self.id:x}"
+
+    def is_done(self, roles: Mapping[int, int]) -> bool:
+        return self.id in roles
+
+    def applied(self, members: Members) -> list[Member]:
+        return [*members, Member(self.id, self.address, SPARE, online=self.online)]
+
+    def dangers(self, members: Members) -> list[str]:
+        return [] if self.online else [f"{self.address} does not answer"]
+
+
+@dataclass(eq=False)
+class TransferStep:
+    """Move the leadership from the member `source` to another voter."""
+
+    id: int
+    address: str
+    source: int
+
+    def __str__(self) -> str:
+        return f"move the leadership to {self.address}"
+
+    @property
+    def next_leaders(self) -> list[str]:
+        """The addresses of the nodes that get the leadership, in turn."""
+        return [self.address]
+
+    def applied(self, members: Members) -> list[Member]:
+        return [member.changed(leads=member.id == self.id) for member in members]
+
+    def dangers(self, members: Members) -> list[str]:
+        if any(member.id == self.id and member.needs_restart for member in members):
+            return [f"{self.address} must be restarted before it leads again"]
+        if not any(member.id == self.id and member.role == VOTER and member.online for member in members):
+            return [f"{self.address} is not a voter that answers, so it cannot lead"]
+        return []
+
+
+if TYPE_CHECKING:
+    Step = AssignStep | AddStep | TransferStep
+
+
+class Plan:
+    """The steps of one change.
+
+    before  the present members
+    leaves  the id of a member that goes down after the steps
+    again   makes the same plan for other members, to find out what would make a refused plan safe
+    """
+
+    def __init__(
+        self,
+        before: Members,
+        steps: Sequence[Step],
+        leaves: int | None = None,
+        again: Callable[[Members], Plan] | None = None,
+    ) -> None:
+        self.before = list(before)
+        self.steps = list(steps)
+        self.leaves = leaves
+        self.again = again or (lambda members: Plan(members, steps, leaves))
+
+    @property
+    def states(self) -> list[list[Member]]:
+        """The members before the first step, and after each step."""
+        states = [self.before]
+        for step in self.steps:
+            states.append(step.applied(states[-1]))
+        return states
+
+    @property
+    def after(self) -> list[Member]:
+        """The members after all steps."""
+        return self.states[-1]
+
+    @property
+    def meanwhile(self) -> list[Member]:
+        """The members after that, while the leaving node and the drained ones are down."""
+        return _without_drained(self.after, self.leaves)
+
+    @property
+    def dangers(self) -> list[str]:
+        """Reasons not to carry out the plan, as known now, without duplicates."""
+        found: list[str] = []
+        for step, members in zip(self.steps, self.states, strict=False):
+            found += step.dangers(members)
+        if self.leaves is not None and Standing(self.before).works and not Standing(self.meanwhile).works:
+            found.append(f"{_while_down(self.after, self.leaves)}, the quorum is lost: {Standing(self.meanwhile)}")
+        if any(member.id == self.leaves and member.leads for member in self.after):  # an election would follow
+            unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
+            found += [f"{address} must be restarted before it leads again" for address in unfit]
+        return list(dict.fromkeys(found))
+
+    @property
+    def new_roles(self) -> list[tuple[str, int]]:
+        """The members that get another role or the leadership, by address, with their roles."""
+        roles = [
+            (step.address, step.role) for step in self.steps if isinstance(step, AssignStep) and step.role is not None
+        ]
+        return [*roles, *((step.address, VOTER) for step in self.steps if isinstance(step, TransferStep))]
+
+    @property
+    def next_leaders(self) -> list[str]:
+        """The addresses of the nodes that get the leadership, in turn. Each one costs an election."""
+        return [address for step in self.steps if isinstance(step, TransferStep) for address in step.next_leaders]
+
+    def takes_vote_of(self, node: Member) -> bool:
+        return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)
+
+    def lines(self) -> list[str]:
+        """The plan as text: each step, and the numbers before and after."""
+        lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
+        lines += [f"before: {Standing(self.before)}", f"after:  {Standing(self.after)}"]
+        when = _while_down(self.after, self.leaves)
+        if when:
+            lines.append(f"{when}: {Standing(self.meanwhile)}")
+        return lines
+
+
+def assign(members: Members, node: Member, role: int) -> Plan:
+    """Give `node` a role. If it leads and will not be a voter, move the leadership first."""
+    if node.role == role:
+        return Plan(members, [])
+    steps: list[Step] = [AssignStep(node.id, node.address, role)]
+    if role != VOTER:
+        steps = [*_hand_over(members, node), *steps]
+    return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
+
+
+def add(members: Members, id: int, address: str, role: int, online: bool) -> Plan:
+    """Add a node, then give it its role."""
+    steps: list[Step] = [AddStep(id, address, online)]
+    if role != SPARE:
+        steps.append(AssignStep(id, address, role))
+    return Plan(members, steps)
+
+
+def remove(members: Members, node: Member) -> Plan:
+    """Remove `node`. If it leads, move the leadership first."""
+    steps = [*_hand_over(members, node), AssignStep(node.id, node.address, None)]
+    return Plan(members, steps, again=lambda now: remove(now, _still_present(now, node)))
+
+
+def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
+    """Take from `node` everything that the cluster would miss while it is down: the leadership, and its vote.
+
+        its application chooses the roles    leave them to it (see `_leaves_roles_alone`)
+        its vote is not needed               give it up (one of an even number of votes)
+        a stand-by or spare can take it      promote that one first, then demote the node, so the tolerance never drops
+        the node is already down             demote it first, because a dead voter only makes a majority harder to reach
+        nobody can take the vote             give it up only if that is better than keeping it
+
+    Other drained nodes may go down, too. So they take over nothing, and their votes are not counted on. `later`: the
+    ids of nodes that will be drained after this one. If one of them took the leadership, it would have to move again.
+    """
+
+    def plan(*steps: Step) -> Plan:
+        return Plan(members, steps, node.id, again=lambda now: drain(now, _still_present(now, node), later))
+
+    handover = _hand_over(members, node, later)
+    vote_kept = plan(*handover)
+    if node.role != VOTER or _leaves_roles_alone(node, vote_kept):
+        return vote_kept
+    demote = AssignStep(node.id, node.address, SPARE)
+    vote_given_up = plan(*handover, demote)
+    tolerated = Standing(vote_given_up.meanwhile).tolerates
+    successor = substitute(members, node)
+    if successor is not None and not node.online:
+        return plan(demote, AssignStep(successor.id, successor.address, VOTER))
+    if successor is not None and tolerated < Standing(members).tolerates:
+        return plan(*_promote_and_hand_over(members, node, successor, later), demote)
+    if tolerated > Standing(vote_kept.meanwhile).tolerates and not vote_given_up.dangers:
+        return vote_given_up
+    return vote_kept
+
+
+def _leaves_roles_alone(node: Member, vote_kept: Plan) -> bool:
+    """An application hands a vote over itself, at the shutdown or when it misses the node. We step in only if the
+    cluster would otherwise stop, and no member can be left with a wrong copy of its role."""
+    if not node.is_managed:
+        return False
+    return Standing(vote_kept.meanwhile).works or not may_lend_vote(node, vote_kept.before)
+
+
+def may_lend_vote(node: Member, members: Members) -> bool:
+    """Whether another member may hold the vote of `node` for a while, and give it back, without the application.
+
+    One that keeps a copy of the role notes the loss of the vote with the next heartbeat, but not its return. Of two
+    members, though, only one votes. The other does not know that it leads, and so sends no heartbeat.
+    """
+    return not node.keeps_role or len(members) == 2
+
+
+def _promote_and_hand_over(members: Members, node: Member, successor: Member, later: Collection[int]) -> list[Step]:
+    """The steps that give `successor` a vote, and take the leadership from `node`.
+
+    The transfer comes first. Among three voters, the next leader needs only the vote of the old one. Among four, it
+    needs another vote, and its request is lost if it goes over a connection from before a restart. Then nobody leads
+    for seconds.
+    """
+    promote = AssignStep(successor.id, successor.address, VOTER)
+    if not node.leads:
+        return [promote]
+    voter = best_leader(members, {node.id})
+    if voter is None or (voter.avoided and not successor.avoided):
+        return [promote, TransferStep(successor.id, successor.address, node.id)]
+    return [*_hand_over(members, node, later), promote]
+
+
+def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
+    """Give back the `roles` (by id) that members had before `node` was drained.
+
+    Voters come first, but after dead ones that lose their vote, as in `drain`. Another member keeps its vote if the
+    cluster would otherwise tolerate fewer failures than now: somebody has changed it since the drain, and relies on
+    that vote.
+    """
+    changes = [member for member in members if roles.get(member.id, member.role) != member.role]
+
+    def turn(member: Member) -> tuple[bool, bool, bool]:
+        is_dead_voter = member.role == VOTER and not member.online
+        gets_vote = roles[member.id] == VOTER
+        return not is_dead_voter, not gets_vote, member.id != node.id
+
+    changes.sort(key=turn)
+    steps: list[Step] = []
+    now: list[Member] = list(members)
+    for member in changes:
+        change = assign(now, _still_present(now, member), roles[member.id])
+        if member.id == node.id or Standing(change.after).tolerates >= Standing(members).tolerates:
+            steps += change.steps
+            now = change.after
+    return Plan(members, steps)
+
+
+def _still_present(members: Members, node: Member) -> Member:
+    return next((member for member in members if member.id == node.id), node)
+
+
+def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> list[Step]:
+    """The steps before `node` can stop leading; none if it does not lead, or if nobody can take over."""
+    next_leader = best_leader(members, {node.id}, later)
+    if not node.leads or next_leader is None:
+        return []
+    return [TransferStep(next_leader.id, next_leader.address, node.id)]
+
+
+def _without_drained(members: Members, leaves: int | None = None) -> list[Member]:
+    """The members while the node `leaves` is down, and the drained ones, which may go down at any time."""
+    return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
+
+
+def _while_down(members: Members, leaves: int | None = None) -> str:
+    """When there may be fewer voters than now, because the node `leaves` and the drained ones are down; "" if never."""
+    drained = [one.address for one in members if one.role == VOTER and one.drained and one.id != leaves]
+    verb = plural(len(drained), "is", "are")
+    names = f"{listed(drained)}, which {plural(len(drained), 'was', 'were')} drained"
+    if drained and leaves is None:
+        return f"while {names}, {verb} down"
+    if drained:
+        return f"while it is down together with {names}"
+    return "" if leaves is None else "while it is down"

@@ -1,0 +1,79 @@
+"""Hold what a command knows beyond the nodes' answers: who should lead, and which databases exist."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from ...driver import Listener
+from ...driver.routing.cluster_cache import Databases
+from ..status.naming import SELF, named_by
+from ..status.node import Node, View
+from ..status.quorum import NOT_PREFERRED, Member
+
+FORMER_LEADER = "has led since its restart, and on dqlite 1.18.2 must not lead again"
+
+
+@dataclass(eq=False)
+class Policy:
+    """The rules for the changes of one command. Nodes are named as in the settings: by address, host, name or id.
+
+    preferred       the nodes that should lead, the best one first
+    never           the nodes that should not lead
+    databases       the databases that earlier commands have found
+    database        the application's database according to the settings, which need not exist; or ""
+    existing        the databases that may be opened (see known_databases.py); None until they are looked up
+    awaits_writes   let a running write transaction end before the leadership moves
+    awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
+    former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
+    """
+
+    preferred: Sequence[str] = ()
+    never: Sequence[str] = ()
+    databases: Databases | None = None
+    database: str = ""
+    existing: list[str] | None = None
+    awaits_writes: bool = True
+    awaited: set[str] = field(default_factory=set)
+    former_leaders: set[str] = field(default_factory=set)
+    _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the product for names takes a query
+
+    def members(self, view: View) -> list[Member]:
+        """The members of the view, each with how well it suits as a leader, and with who chooses its role."""
+        places = {self._address(name, view): place for place, name in reversed(list(enumerate(self.preferred)))}
+        nodes = {node.address: node for node in view.nodes}
+        return [
+            member.changed(
+                avoided=self._why_avoided(nodes[member.address], view),
+                preference=places.get(member.address, NOT_PREFERRED),
+                is_managed=view.product is not None,
+                keeps_role=view.product is not None and view.product.keeps_role,
+            )
+            for member in view.members()
+        ]
+
+    def report_unknown_names(self, view: View, listener: Listener) -> None:
+        """Say which names in the settings fit no member, so that a typing mistake does not go unnoticed."""
+        for setting, names in ("preferred_leaders", self.preferred), ("never_lead", self.never):
+            for name in names:
+                if not self._address(name, view):
+                    listener.notice(f"the setting {setting} has {name!r}, which does not match exactly one member")
+
+    def _why_avoided(self, node: Node, view: View) -> str:
+        if node.address in self.former_leaders:
+            return FORMER_LEADER
+        if any(self._address(name, view) == node.address for name in self.never):
+            return "is in the setting never_lead"
+        if node.is_evacuated:
+            return "is evacuated"
+        return ""
+
+    def _address(self, name: str, view: View) -> str:
+        """The address of the member with this whole name; "" if there is none, or several."""
+        if name not in self._addresses:
+            members = [node for node in view.nodes if node.role is not None]
+            found = named_by(name, members, view.names, lenient=False)
+            if not found and name.lower() == SELF:
+                found = view.on_this_machine()
+            self._addresses[name] = found[0].address if len(found) == 1 else ""
+        return self._addresses[name]

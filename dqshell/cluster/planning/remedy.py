@@ -1,0 +1,98 @@
+"""Find out what would make a refused plan safe, by trying the plan on members for which that was done."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import combinations
+from typing import NamedTuple
+
+from ...driver import VOTER
+from ..status.quorum import Member
+from .plan import AddStep, AssignStep, Members, Plan
+
+
+class _Action(NamedTuple):
+    """Something that the user can do. `effect` returns the members afterwards."""
+
+    text: str
+    effect: Callable[[Members], Members]
+
+
+class _Cure(NamedTuple):
+    """The action for the members that have one kind of trouble. `cured` returns such a member afterwards, or None if
+    it is gone."""
+
+    text: str
+    concerns: Callable[[Member], bool]
+    cured: Callable[[Member], Member | None]
+
+    def effect(self, members: Members) -> Members:
+        after = [self.cured(one) if self.concerns(one) else one for one in members]
+        return [one for one in after if one is not None]
+
+
+def _is_down(member: Member) -> bool:
+    return not member.answers and not member.replaced
+
+
+def _undrained(member: Member) -> Member:
+    return member.changed(drained=False)
+
+
+_CURES = (
+    _Cure("start {}", _is_down, lambda one: one.changed(online=True)),
+    _Cure(
+        "fix the network between the leader and {}",
+        lambda one: one.cut_off,
+        lambda one: one.changed(online=True, cut_off=False),
+    ),
+    _Cure("restart {}", lambda one: one.needs_restart, lambda one: one.changed(needs_restart=False)),
+    # A node that still has its drain marker may be shutting down. To undrain it would only hide that.
+    _Cure("let the maintenance of {} end", lambda one: one.drained_by_others, _undrained),
+    _Cure("restart and undrain {}", lambda one: one.marker is not None and one.drained_here, _undrained),
+    _Cure("undrain {}", lambda one: one.drained and one.marker is None, _undrained),
+    _Cure("remove {} (another node runs there)", lambda one: one.replaced, lambda _: None),
+)
+_ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(0, "", VOTER)])
+
+
+def remedy(plan: Plan) -> str:
+    """The fewest actions after which the plan would be safe, as advice; "" if none helps."""
+    absent = [step.address for step in plan.steps if isinstance(step, AddStep) and not step.online]
+    if absent:
+        return f"Start {' and '.join(absent)} first."
+    voters = _voters_that_matter(plan)
+    actions = []
+    for cure in _CURES:
+        concerned = [one.address for one in voters if cure.concerns(one)]
+        if concerned:
+            actions.append(_Action(cure.text.format(" and ".join(concerned)), cure.effect))
+    # A new voter takes a new machine, so all else is tried before.
+    tries = [*_subsets(actions), *_subsets([*actions, _ANOTHER_VOTER])]
+    chosen = next((subset for subset in tries if _makes_safe(subset, plan)), ())
+    if not chosen:
+        return ""
+    text = " and ".join(action.text for action in chosen)
+    if any(one.drained_by_others for one in voters):
+        return f"Wait, and {text} first."
+    return f"{text[0].upper()}{text[1:]} first."
+
+
+def _voters_that_matter(plan: Plan) -> list[Member]:
+    """The members that vote before or during the plan, but for the one that goes down."""
+    promoted = {step.id for step in plan.steps if isinstance(step, AssignStep) and step.role == VOTER}
+    voters = [one for one in plan.before if one.role == VOTER or one.id in promoted]
+    return [one for one in voters if one.id != plan.leaves]
+
+
+def _subsets(actions: Sequence[_Action]) -> Iterator[Sequence[_Action]]:
+    """The smallest first."""
+    for count in range(len(actions) + 1):
+        yield from combinations(actions, count)
+
+
+def _makes_safe(actions: Sequence[_Action], plan: Plan) -> bool:
+    members: Members = plan.before
+    for action in actions:
+        members = action.effect(members)
+    return not plan.again(members).dangers

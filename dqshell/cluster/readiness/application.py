@@ -1,0 +1,105 @@
+"""Wait until the application is back on a node. Its dqlite answers well before the other members count on it again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from ...driver import Listener
+from ...errors import TimedOut
+from ...products.facts import Listed
+from ...system.interrupts import sleep
+from ...system.shell_command import shell_command
+from ...wording import listed
+from ..status import product_members
+from ..status.node import View
+from ..status.probe import Poller
+from ..status.target import Target
+
+# Seconds.
+ROUNDS = 35.0  # for some heartbeats, which come every 10 s, or for go-dqlite to adjust the roles, every 30 s
+_POLL = 0.5
+
+_VOTERS = 3  # that all applications keep, if they have enough members
+
+
+def wait_for_heartbeat(address: str, target: Target, listener: Listener) -> None:
+    """Wait until a member that has restarted answers a heartbeat. Raises TimedOut, NoLeader.
+
+    One from before the restart does not count: the member may be online by that, and offline a moment later.
+    """
+    _wait(target, listener, [address], must_be_new=True)
+
+
+def wait_until_online(addresses: Collection[str], target: Target, listener: Listener) -> None:
+    """Wait until the application counts none of these members as offline. Raises TimedOut, NoLeader."""
+    _wait(target, listener, addresses, must_be_new=False)
+
+
+def _wait(target: Target, listener: Listener, addresses: Collection[str], must_be_new: bool) -> None:
+    product = target.network.product
+    if product is None or not product.has_heartbeats:
+        return
+    clock = _clock(target, listener, max(target.wait, ROUNDS))
+    while True:
+        view = clock.look_with_leader()
+        waited = clock.elapsed
+        found = product_members.ask(view, target.network)
+        members = [member for member in found.members if member.address in addresses]
+        if _waits_for_upgrade(found.members):
+            problem = f"{product.title} serves no requests on an upgraded member until all are upgraded"
+        elif offline := [member.name for member in members if _is_offline(member)]:
+            what = f"{product.title} counts {listed(offline)} as offline"
+            if not _keep_waiting(clock, what):
+                advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
+                raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
+            continue
+        else:
+            unheard = must_be_new and any((member.silence or 0.0) > waited for member in members)
+            problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
+            may_pass = unheard or not found.tables  # without tables, the leader has not answered
+            if may_pass and waited < ROUNDS and _keep_waiting(clock, f"waiting for a heartbeat of {product.title}"):
+                continue
+        listener.waiting("")
+        if problem and must_be_new:
+            listener.warning(f"not checked: whether {product.title} is back on {listed(list(addresses))}: {problem}")
+        return
+
+
+def _is_offline(member: Listed) -> bool:
+    """By the leader's clock alone: that of this machine does not matter to the application."""
+    heartbeat = member.state.heartbeat
+    return heartbeat is not None and (member.silence or 0.0) >= heartbeat.threshold
+
+
+def _waits_for_upgrade(members: Sequence[Listed]) -> bool:
+    versions = [member.version for member in members if not member.is_pending]
+    return any(version != versions[0] for version in versions)
+
+
+def wait_for_voters(target: Target, listener: Listener) -> None:
+    """Give the application time to replace a voter that it has demoted. Raises NoLeader."""
+    product = target.network.product
+    if product is None:
+        return
+    clock = _clock(target, listener, ROUNDS)
+    while _lacks_voters(clock.look_with_leader()):
+        if not _keep_waiting(clock, f"waiting for {product.title} to choose another voter"):
+            listener.warning(f"{product.title} has not chosen another voter within {ROUNDS:g} s")
+            return
+
+
+def _lacks_voters(view: View) -> bool:
+    return len(view.voters) < _VOTERS <= sum(member.online for member in view.members())
+
+
+def _clock(target: Target, listener: Listener, seconds: float) -> Poller:
+    patient = target.reached_through(target.addresses)
+    patient.wait = seconds
+    return Poller(patient, listener)
+
+
+def _keep_waiting(clock: Poller, what: str) -> bool:
+    if not clock.keep_waiting(what):
+        return False
+    sleep(_POLL)
+    return True

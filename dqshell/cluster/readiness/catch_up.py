@@ -1,0 +1,167 @@
+"""See that a follower has caught up.
+
+No request tells how far a node is. But nodes apply the log in order, so one that has a test write has everything that
+was committed before, in any database. The test write raises the schema version of a database that exists. That changes
+no row and no table, is safe on all releases, and leaves nothing to clean up. It shows in the node's copy of the
+database.
+
+A database of our own would be cheaper to copy, but it would stay in the log, and ruin any member that runs an older
+release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELETE).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from time import monotonic
+
+from ...driver import Listener, Session
+from ...driver.node.crashes import may_ask_another, suspected
+from ...driver.quirks.releases import CRASHES_ON_DUMP, identify
+from ...driver.quirks.shrinking import SHAPE, Shape, next_version
+from ...errors import (
+    Abandoned,
+    Busy,
+    DatabaseError,
+    Interrupted,
+    NotApplied,
+    OutcomeUnknown,
+    ProgrammingError,
+    Refused,
+    TimedOut,
+)
+from ...storage.damage import Damaged
+from ...storage.header import HEADER_SIZE, SCHEMA_VERSION
+from ...storage.pages import read_wal
+from ...system.interrupts import sleep
+from ...system.log import Logger
+from ...system.progress import PREPARING
+from ...wire.files import FileStart
+from ..status.probe import Poller
+from ..status.target import Target
+
+_log = Logger(__name__)
+
+_REST = 5  # times the duration of a copy to wait before the next one, because the node makes copies in memory
+_VERSIONS = 1 << 31  # after so many, the schema version begins anew
+_NO_DATABASE = 1002  # dqlite's code
+
+
+class NoTestWrite(TimedOut):
+    """The leader has not taken the test write in time, which says nothing about the follower."""
+
+
+def about_test_write(database: str) -> str:
+    return f"the schema version of {database!r} is counted up; no row and no table changes"
+
+
+def why_unsafe(address: str, database: str, target: Target, listener: Listener) -> str:
+    """Why the node must not be asked for a copy while it may lag; "" if it may be. Raises DatabaseError."""
+    try:
+        with target.network.connect(address) as connection:
+            if not identify(connection).may(CRASHES_ON_DUMP):
+                return ""
+    except DatabaseError as error:
+        _log.debug("%s does not tell its release, so it may have any: %s", address, error.for_log)
+    with target.session(database, listener, readonly=True, create=True) as session:
+        shape = Shape.from_row(session.run(SHAPE).fetchall()[0])
+    if shape.has_never_shrunk:
+        return ""
+    return f"that needs its copy of {database!r}, and dqlite 1.18.3 and later may crash when a node that lags makes one"
+
+
+def wait_until_caught_up(
+    address: str, database: str, target: Target, listener: Listener, first_page: Callable[[], bytes] | None = None
+) -> None:
+    """Wait until the node at `address` has applied everything that is committed now. The `database` must exist.
+
+    Ask `why_unsafe` before; or pass `first_page`, which reads that page of the node's copy with checks of its own.
+    Raises TimedOut, NoLeader, ReadCutOff if the node dies.
+    """
+    written, shape = _make_test_write(database, target, listener)
+    clock = Poller(target, listener)
+    first_page = first_page or partial(_first_page, address, database, shape, target, clock)
+    while True:
+        begun = monotonic()
+        said = f"its copy of {database!r} does not have the test write yet"
+        try:
+            if has_version(first_page(), written):
+                _log.info("%s has the test write, so it has caught up", address)
+                listener.waiting("")
+                return
+        except (Interrupted, Abandoned):
+            raise
+        except DatabaseError as error:
+            if not may_ask_another(error):
+                raise suspected("the request for a copy", error) from None
+            said = error.message
+        took = monotonic() - begun
+        if not clock.keep_waiting(f"waiting for {address} to catch up"):
+            raise TimedOut(
+                f"after {target.wait:g} s {address} has not caught up: {said}",
+                advice="The node keeps catching up by itself; --wait allows more time.",
+            )
+        sleep(max(min(_REST * took, clock.left), 0.0))
+
+
+def has_version(first_page: bytes, version: int) -> bool:
+    """Whether a database has this schema version, or a later one."""
+    if len(first_page) < HEADER_SIZE:
+        return False
+    found = int.from_bytes(first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4], "big")
+    return (found - version) % _VERSIONS < _VERSIONS // 2
+
+
+def _make_test_write(database: str, target: Target, listener: Listener) -> tuple[int, Shape]:
+    """Returns the new schema version, and the shape before. A repetition after an unknown outcome is harmless."""
+    clock = Poller(target, listener)
+    while True:
+        try:
+            with target.session(database, listener, create=True) as session:
+                session.limits.statement = target.wait + target.network.timeout  # a full disk may never answer
+                return _raise_version(session)
+        except (Interrupted, Abandoned):
+            raise
+        except (Busy, NotApplied, OutcomeUnknown) as error:
+            if not clock.keep_waiting(f"{error.message}; trying again"):
+                raise NoTestWrite(f"no test write could be made in {database!r}: {error.message}") from None
+
+
+def _raise_version(session: Session) -> tuple[int, Shape]:
+    with session.atomic(write=True):
+        [row] = session.run(SHAPE).fetchall()
+        version = next_version(row)
+        session.run(f"PRAGMA schema_version = {version}")
+    return version, Shape.from_row(row)
+
+
+def _first_page(address: str, database: str, shape: Shape, target: Target, clock: Poller) -> bytes:
+    """The header of the node's copy; b"" if it has none. Opens and stores nothing."""
+    with target.network.connect(address) as connection:
+        if identify(connection).may(CRASHES_ON_DUMP) and not shape.has_never_shrunk:
+            raise Refused(f"{address} was upgraded meanwhile, or {database!r} may have shrunk", advice="Run it again.")
+        # A node that is far away or busy gets at least --timeout, even at the end of --wait.
+        connection.timeout = max(min(clock.left, PREPARING), target.network.timeout)
+        try:
+            return _newest_header(connection.dump(database))
+        except Damaged:
+            return b""
+        except ProgrammingError as error:
+            if error.code != _NO_DATABASE:  # older servers send two empty files instead
+                raise
+            return b""
+
+
+def _newest_header(events: Iterator[object]) -> bytes:
+    """Read the answer to DUMP: the main file, and then the WAL, which may have newer versions of the first page."""
+    header = b""
+    next(events)  # the main file begins
+    for event in events:
+        if isinstance(event, bytes):
+            header += event[: HEADER_SIZE - len(header)]
+        elif isinstance(event, FileStart):
+            pieces = (piece for piece in events if isinstance(piece, bytes))
+            for number, page in read_wal(pieces, event.size):
+                if number == 1:
+                    header = page[:HEADER_SIZE]
+    return header

@@ -1,0 +1,94 @@
+"""Show with a test write that a database accepts writes."""
+
+from __future__ import annotations
+
+from time import monotonic
+
+from ...driver import Listener
+from ...driver.quirks.releases import (
+    COMPARES_BEGINNINGS,
+    HANGS_ON_CUT_RESULTS,
+    KEEPS_TRANSACTIONS,
+    KINDS,
+    Releases,
+    identify,
+)
+from ...driver.routing.cluster_cache import Databases
+from ...driver.routing.databases import look_up
+from ...driver.routing.member_releases import risk_of_another_database
+from ...errors import Busy, DatabaseError, NoLeader, Refused
+from ...system.log import Logger
+from ..planning.known_databases import has_database
+from ..status.node import View
+from ..status.target import Target
+
+_log = Logger(__name__)
+
+
+def prove_write(
+    database: str, view: View, target: Target, listener: Listener, readonly: bool, known: Databases
+) -> tuple[float, str]:
+    """Write something that changes nothing. Returns the milliseconds it took, and the problem, or "".
+
+    Setting `PRAGMA user_version` to its present value is written like any change, so a majority of the voters must
+    confirm it. It creates nothing, so an interrupt leaves nothing behind.
+
+    Raises Refused if the database does not exist, or if the session is `readonly`.
+    """
+    leader = view.leader.address if view.leader else target.addresses[0]
+    begun = monotonic()
+    kind = KINDS[0]
+    problem = ""
+    try:
+        with target.network.connect(leader) as connection:
+            kind = identify(connection)
+            members = connection.cluster()
+        network = target.network
+        if risk_of_another_database(kind, members, network) and not _is_there(database, view, target, known, listener):
+            raise Refused(f"there is no database {database!r}")
+        with target.session(database, listener, readonly=readonly, create=False) as session:
+            session.limits.statement = target.wait  # a leader with a full disk may never answer
+            begun = monotonic()
+            with session.atomic(write=True):
+                [(version,)] = session.run("PRAGMA user_version").fetchall()
+                session.run(f"PRAGMA user_version = {version!r}")
+        _log.info("the test write to %r has succeeded", database)
+        if not kind.may(COMPARES_BEGINNINGS) and not known.has(database, members):
+            known.add(database, members)
+    except Busy:
+        _log.info("the test write to %r has failed: the database is locked", database)
+        problem = _about_the_lock(database, monotonic() - begun, leader, kind, len(view.voters))
+    except NoLeader as error:
+        _log.info("no test write to %r was tried: there is no leader", database)
+        problem = f"no write to {database!r} was tried: {error.message}"
+    except DatabaseError as error:
+        _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
+        problem = f"a write to {database!r} failed: {error.message}"
+    return (monotonic() - begun) * 1000, problem
+
+
+def _is_there(database: str, view: View, target: Target, known: Databases, listener: Listener) -> bool:
+    """Whether the database may be opened. Only for a name that nothing vouches for, a node makes a copy."""
+    leader, network = view.leader, target.network
+    if leader is None:
+        return database in known.vouched or has_database(database, view, network)
+    if known.has(database, leader.members):
+        return True
+    if database in known.vouched:
+        return look_up(database, leader.address, leader.members, network, known, listener) == database
+    if not has_database(database, view, network):
+        return False
+    known.add(database, leader.members)
+    return True
+
+
+def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, voters: int) -> str:
+    problem = f"a transaction has blocked all writes to {database!r} for {seconds:.0f} s"
+    if voters == 1:
+        return f"{problem}. End it. If its client is gone, restart {leader}"
+    if kind.may(KEEPS_TRANSACTIONS):
+        return f"{problem}, and may hide rows that are committed. Transfer the leadership, then restart {leader}"
+    problem += ". End it, or transfer the leadership: that rolls it back"
+    if kind.may(HANGS_ON_CUT_RESULTS):
+        problem += f". If its client is gone, restart {leader} before it leads again"
+    return problem

@@ -1,0 +1,133 @@
+"""Note on a node that it is drained, by whom, and since when.
+
+The only thing that a client can store on a node is its weight, and the node forgets it when it restarts. So a drain
+marker in the weight is seen from every machine, and a node that still has it has not restarted. Applications prefer
+light nodes as voters, so they promote others.
+
+A marker is a number in DETAILED_DRAIN_MARKERS, with three parts:
+
+    minute  when it was set, counted modulo about a year
+    user    the first letters of the user's name
+    run     0 for `drain`; a random number for a rolling restart, which tells two that begin together apart
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+from contextlib import suppress
+from dataclasses import dataclass
+from string import ascii_lowercase
+from time import time
+
+from ...driver import Connection
+from ...driver.node.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight
+from ...wording import counted
+
+_MORE = "*"  # stands for the part of a name that does not fit
+_LETTERS = f" {ascii_lowercase}{_MORE}"
+_NAME_LENGTH = 5
+_NAMES = len(_LETTERS) ** _NAME_LENGTH
+_RUNS = 64
+_MINUTES = 1 << 19
+_CLOCK_SKEW = 24 * 60  # minutes by which the clock of another machine may be ahead
+
+
+@dataclass(frozen=True)
+class DrainMarker:
+    """The marker of a drained node, as its `weight`. That of earlier versions, DRAINED_WEIGHT, has no details."""
+
+    weight: int
+
+    @classmethod
+    def new(cls, is_rolling: bool = False) -> DrainMarker:
+        """A marker of this user and this minute."""
+        run = 0
+        if is_rolling:
+            run = 1 + int.from_bytes(os.urandom(2), "big") % (_RUNS - 1)
+        details = (_this_minute() * _NAMES + _encode(this_user())) * _RUNS + run
+        return cls(DETAILED_DRAIN_MARKERS.start + details)
+
+    @property
+    def has_details(self) -> bool:
+        return self.weight in DETAILED_DRAIN_MARKERS
+
+    @property
+    def is_rolling(self) -> bool:
+        """Whether a rolling restart has set it."""
+        return self.has_details and self._details % _RUNS != 0
+
+    @property
+    def user(self) -> str:
+        """Who set it, as `this_user` shortens names; "" if that is unknown."""
+        if not self.has_details:
+            return ""
+        return _decode(self._details // _RUNS % _NAMES)
+
+    @property
+    def _details(self) -> int:
+        return self.weight - DETAILED_DRAIN_MARKERS.start
+
+    def __str__(self) -> str:
+        """Such as "drained by alice 12 minutes ago"."""
+        if not self.has_details:
+            return "drained"
+        who = self.user
+        if self.is_rolling:
+            who = f"a rolling restart of {who}"
+        minute = self._details // _RUNS // _NAMES
+        age = (_this_minute() - minute + _CLOCK_SKEW) % _MINUTES - _CLOCK_SKEW
+        return f"drained by {who} {ago(age * 60)}"
+
+
+def read_marker(connection: Connection) -> DrainMarker | None:
+    """The node's drain marker, if it has one. Raises DatabaseError."""
+    return marker_in(connection.describe().weight)
+
+
+def marker_in(weight: int) -> DrainMarker | None:
+    """The drain marker in a weight as the node reports it, if there is one."""
+    shown, _ = split_weight(weight)
+    if shown != DRAINED_WEIGHT:
+        return None
+    return DrainMarker(weight & DRAINED_WEIGHT)  # the higher bits are the restart marker
+
+
+def this_user() -> str:
+    """The name of the person who runs dqshell, as far as it fits into a marker: "alice", "robe*"."""
+    name = os.environ.get("SUDO_USER") or os.environ.get("USER") or ""
+    if not name:
+        with suppress(KeyError):  # a container may run as a user without a name
+            name = pwd.getpwuid(os.getuid()).pw_name
+    name = name.lower()
+    letters = name.removesuffix(name.lstrip(ascii_lowercase))
+    if name and letters == name and len(name) <= _NAME_LENGTH:
+        return name
+    return letters[: _NAME_LENGTH - 1] + _MORE
+
+
+def ago(seconds: float) -> str:
+    """A time in the past, roughly: "12 minutes ago"."""
+    for unit, length in ("day", 86400), ("hour", 3600), ("minute", 60):
+        if seconds >= 2 * length:
+            return f"{counted(int(seconds // length), unit)} ago"
+    return "a moment ago"
+
+
+def _this_minute() -> int:
+    return int(time() // 60) % _MINUTES
+
+
+def _encode(name: str) -> int:
+    number = 0
+    for letter in reversed(name):
+        number = number * len(_LETTERS) + _LETTERS.index(letter)
+    return number
+
+
+def _decode(number: int) -> str:
+    name = ""
+    while number:
+        number, index = divmod(number, len(_LETTERS))
+        name += _LETTERS[index]
+    return name

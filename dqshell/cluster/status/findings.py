@@ -1,0 +1,74 @@
+"""Hold what a quorum check has found, and put it into words."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from itertools import permutations
+
+from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
+
+CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
+
+
+def likely_causes(voter: str) -> str:
+    """Why a voter that names the leader may fail to take over, as advice."""
+    return (
+        f"Likely causes: {voter} cannot connect to the other voters, although they reach it (check firewalls in both "
+        "directions); or it lags behind (check its link and its disk)."
+    )
+
+
+@dataclass
+class Findings:
+    """What passing the leadership around has shown, by address.
+
+    heard    for each node that has led, the voters that named it
+    failed   why each of these nodes did not take the leadership, or could not keep it
+    leaders  who led at each look
+    """
+
+    heard: dict[str, set[str]] = field(default_factory=dict)
+    failed: dict[str, Error] = field(default_factory=dict)
+    leaders: list[str] = field(default_factory=list)
+
+    @property
+    def leader(self) -> str:
+        return self.leaders[-1]
+
+    @property
+    def has_moved(self) -> bool:
+        return len(set(self.leaders)) > 1
+
+    @property
+    def problems(self) -> list[str]:
+        """The findings, with their likely causes."""
+        failures = [f"{self.failure(address)}. {self.advice(address)}" for address in self.failed]
+        return [*failures, *self.unheard()]
+
+    def failure(self, address: str) -> str:
+        """What happened to a node that has `failed`."""
+        error = self.failed[address]
+        if isinstance(error, AdministrationFailed):
+            return f"{address} could not take the leadership"  # the server's own text adds nothing
+        return f"{address} could not take the leadership ({error.reason})"
+
+    def advice(self, address: str) -> str:
+        """What to do about a node that has `failed`."""
+        error = self.failed[address]
+        if isinstance(error, (LeaderElsewhere, TimedOut)):
+            return CHECK_THE_NETWORK
+        if isinstance(error, AdministrationFailed) or not error.advice:
+            return likely_causes(address)
+        return error.advice
+
+    def unheard(self) -> list[str]:
+        """A sentence for each connection between two leaders that does not work."""
+        pairs = permutations(self.heard, 2)
+        return [
+            f"{other} got no messages from the leader {one}" for one, other in pairs if other not in self.heard[one]
+        ]
+
+    def are_connected(self, group: Collection[str]) -> bool:
+        """Whether each of these that has led was named by all the others."""
+        return all(self.heard[one].issuperset(group) for one in group if one in self.heard)

@@ -1,0 +1,363 @@
+"""Describe a cluster as its nodes see it, and check whether each really is the member listed with its address.
+
+No request returns a node's own id. But voters and stand-bys always list the members of their cluster, and a leader
+names itself with its id.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ...driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
+from ...driver.node.restart_marker import RestartMark
+from ...driver.quirks.releases import KINDS, Releases
+from ...driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
+from ...driver.transport.via import Via
+from ...errors import Error, InterfaceError, NoLeader
+from .naming import SELF, is_ip_address, named_by
+from .quorum import DRAINED_WEIGHT, Member, majority
+from .this_machine import configured_address, is_on_this_machine
+
+if TYPE_CHECKING:
+    from ...products import Product
+    from ...products.facts import MemberState
+    from ...storage.configuration import StoredMember
+    from .drain_marker import DrainMarker
+
+
+BLANK = "another node runs at its address, without data"
+
+
+@dataclass(eq=False)
+class Node:
+    """One node: what the cluster knows about it, and what it says itself.
+
+    id, role          None if it is in no list of members. Roles are 0 voter, 1 stand-by, 2 spare
+    listed_as         its address in the list, if different from `address`
+    latency           milliseconds of one round trip
+    error             why it does not answer, or why it is not the listed member (`is_replaced`)
+    named_leader      the address of the leader that it names; "" if it knows none
+    named_id          that leader's id
+    members           its own list of members
+    certificate_days  how long its certificate is valid; None without one
+    restart_mark      what a client has noted on it, besides the weight
+    product_state     what the product's tables say about it; None if they were not read, or do not list it
+    drain_marker      who has drained it and when; None if nobody has since its last start
+    release           the releases of dqlite that it may run; None if it was not asked, or did not tell
+    """
+
+    address: str
+    id: int | None = None
+    error: Error | None = None
+    role: int | None = None
+    is_leader: bool = False
+    is_replaced: bool = False
+    latency: float | None = None
+    failure_domain: int | None = None
+    weight: int | None = None
+    named_leader: str | None = None
+    named_id: int | None = None
+    listed_as: str | None = None
+    members: list[ServerInfo] = field(default_factory=list)
+    certificate_days: float | None = None
+    restart_mark: RestartMark | None = None
+    product_state: MemberState | None = None
+    drain_marker: DrainMarker | None = None
+    release: Releases | None = None
+
+    @property
+    def is_drained(self) -> bool:
+        """Whether it has a drain marker."""
+        return self.weight == DRAINED_WEIGHT and not self.is_replaced
+
+    @property
+    def is_evacuated(self) -> bool:
+        """Whether the product has moved its workloads away, usually because its machine is about to go down."""
+        return self.product_state is not None and self.product_state.is_evacuated
+
+    @property
+    def domain(self) -> int | None:
+        """The failure domain that counts: the product's, if it keeps one. LXD's nodes all answer 0 themselves."""
+        if self.product_state is not None and self.product_state.failure_domain is not None:
+            return self.product_state.failure_domain.id
+        return self.failure_domain
+
+    @property
+    def domain_name(self) -> str:
+        """That failure domain as users know it."""
+        if self.product_state is not None and self.product_state.failure_domain is not None:
+            return self.product_state.failure_domain.name
+        return str(self.failure_domain)
+
+    @property
+    def restart_reason(self) -> str:
+        """Why it must be restarted before it leads again; "" if nothing is known against it."""
+        mark = self.restart_mark
+        if mark is None or (mark is RestartMark.COMMITTING and self.claims_to_lead):
+            return ""
+        return mark.reason
+
+    @property
+    def claims_to_lead(self) -> bool:
+        return self.named_leader == self.address
+
+    @property
+    def is_online(self) -> bool:
+        return self.error is None
+
+    @property
+    def said(self) -> str:
+        """Its answer about the leader, or why there was none."""
+        if self.error is not None:
+            return self.error.message
+        if self.claims_to_lead:
+            return "leads"
+        return f"says that {self.named_leader} leads" if self.named_leader else "knows no leader"
+
+    @property
+    def role_name(self) -> str | None:
+        return None if self.role is None else role_name(self.role)
+
+    @property
+    def has_unknown_role(self) -> bool:
+        """Whether it has a role of a newer dqlite. Such a node never counts as a voter."""
+        return self.role is not None and self.role >= len(ROLE_NAMES)
+
+
+class View:
+    """The cluster as its nodes describe it at one moment. Members come first, in the order of the leader's list.
+
+    `authority`: the node whose list is used: the leader, or else the node that most lists have as a voter. `product`:
+    what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for that. `via`: the
+    tunnels through which they were asked.
+    """
+
+    def __init__(self, nodes: Sequence[Node], authority: Node | None = None) -> None:
+        self.nodes = list(nodes)
+        self.authority = authority
+        self.product: Product | None = None
+        self.names: Callable[[], Mapping[str, str]] = dict
+        self.via = Via()
+
+    @property
+    def leader(self) -> Node | None:
+        return next((node for node in self.nodes if node.is_leader), None)
+
+    @property
+    def voters(self) -> list[Node]:
+        return [node for node in self.nodes if node.role == VOTER]
+
+    @property
+    def quorum(self) -> int:
+        """The number of voters in a majority."""
+        return majority(len(self.voters))
+
+    @property
+    def leader_is_confirmed(self) -> bool:
+        """Whether a majority of the voters names the leader. A leader that was cut off still claims to lead for some
+        seconds."""
+        return self.leader is not None and self.followers(self.leader) >= self.quorum
+
+    @property
+    def unreached_leader(self) -> Node | None:
+        """The node that voters name as their leader, if it does not answer us and no other node claims to lead.
+
+        If no member answers, the word of another address counts: it may be a tunnel to one of them.
+        """
+        if self.leader is not None:
+            return None
+        silent = [node for node in self.nodes if not node.is_online and not node.is_replaced]
+        named = [node for node in silent if self.followers(node) or self._unlisted_follower(node)]
+        return max(named, key=self.followers, default=None)
+
+    def _unlisted_follower(self, leader: Node) -> Node | None:
+        if any(node.is_online and node.role is not None for node in self.nodes):
+            return None
+        return next((node for node in self.nodes if node.is_online and node.named_leader == leader.address), None)
+
+    @property
+    def tunnels_needed(self) -> str:
+        """Advice if only tunnels answer, and some members have none; otherwise ""."""
+        members = [node.address for node in self.nodes if node.role is not None]
+        return self.via.advice(members, [node.address for node in self.nodes if node.is_online])
+
+    @property
+    def majority_answers(self) -> bool:
+        """Whether enough voters answer for an election, whichever leader they name."""
+        return sum(node.is_online for node in self.voters) >= self.quorum
+
+    @property
+    def cut_off(self) -> list[Node]:
+        """The voters that answer, but name no leader, or another one. They help to commit nothing."""
+        leader = self.leader or self.unreached_leader
+        named = [node for node in self.voters if node.is_online and node.named_leader is not None]
+        return [node for node in named if leader is None or node.named_leader != leader.address]
+
+    @property
+    def releases(self) -> dict[Releases, list[str]]:
+        """The addresses of the members that have told their release, by that; the oldest comes first."""
+        members = [node for node in self._listed if node.is_online]
+        found = {kind: [node.address for node in members if node.release is kind] for kind in KINDS}
+        return {kind: addresses for kind, addresses in found.items() if addresses}
+
+    def followers(self, leader: Node) -> int:
+        """How many voters name this node as the leader, itself included."""
+        return sum(node.named_leader == leader.address for node in self.voters)
+
+    def out_of_reach(self) -> NoLeader | None:
+        """The error that says so, if there is an `unreached_leader`."""
+        leader = self.unreached_leader
+        if leader is None:
+            return None
+        if unlisted := self._unlisted_follower(leader):
+            message = only_unlisted(unlisted.address, leader.address)
+        else:
+            message = out_of_reach(leader.address, self.followers(leader), len(self.voters))
+        return NoLeader(message, self.report(), self.tunnels_needed or how_to_reach(leader.address))
+
+    @property
+    def no_members(self) -> str:
+        """Why no node has a list of members."""
+        is_any_online = any(node.is_online for node in self.nodes)
+        return "no node that answers belongs to a cluster" if is_any_online else "no node answers"
+
+    def members(self) -> list[Member]:
+        """The members, as plans need them."""
+        cut_off = self.cut_off
+        return [
+            Member(
+                node.id,
+                node.address,
+                node.role,
+                online=node.is_online and node not in cut_off,
+                leads=node.is_leader,
+                domain=node.domain,
+                weight=node.weight,
+                latency=node.latency,
+                drained=node.is_drained,
+                replaced=node.is_replaced,
+                cut_off=node in cut_off,
+                needs_restart=bool(node.restart_reason),
+            )
+            for node in self.nodes
+            if node.id is not None and node.role is not None
+        ]
+
+    def report(self) -> list[str]:
+        """One line for each node with its answer."""
+        return [f"{node.address}: {node.said}" for node in self.nodes]
+
+    def find(self, wanted: str, *, lenient: bool = False) -> Node:
+        """Find a node by one of its names (see naming.py). Raises InterfaceError.
+
+        `lenient`: accept any beginning of an address or an id. Only for commands that change nothing.
+        """
+        found = named_by(wanted, self.nodes, self.names, lenient)
+        if len(found) == 1:
+            return found[0]
+        if not found and wanted.lower() == SELF:
+            return self._own_node()
+        word = wanted.lower().removeprefix("0x")
+        similar = found or named_by(wanted, self.nodes, self.names, lenient=True)
+        if len(similar) > 1:
+            raise InterfaceError(f"{word!r} matches more than one node: {self._described(similar)}")
+        advice = None
+        if similar:
+            advice = "This command changes something, so it needs a node's whole address, host, name or id."
+        known = self._described(self._listed)
+        raise InterfaceError(f"{word!r} is not a node of this cluster: {known}", advice=advice)
+
+    def find_abbreviated(self, wanted: str) -> Node:
+        """Find a node by a whole name, or else by a unique beginning that is no IP address. Raises InterfaceError."""
+        is_whole = bool(named_by(wanted, self.nodes, self.names, lenient=False)) or is_ip_address(wanted)
+        return self.find(wanted, lenient=not is_whole)
+
+    def on_this_machine(self) -> list[Node]:
+        """The member that the product's files here name. If they name none, those with an address of this machine."""
+        if address := configured_address(self.product):
+            return [node for node in self._listed if address in (node.address, node.listed_as)]
+        # The address of a member behind a tunnel belongs to another network, even if this machine has it, too.
+        direct = [node for node in self._listed if node.address not in self.via.routes]
+        return [node for node in direct if is_on_this_machine(node.address)]
+
+    def _own_node(self) -> Node:
+        """The node that `self` stands for. Raises InterfaceError."""
+        found = self.on_this_machine()
+        if len(found) == 1:
+            return found[0]
+        if found:
+            problem = "matches more than one node, because all of these are on this machine"
+        elif address := configured_address(self.product):
+            problem = f"is {address} by the application's files, which is not a node of this cluster"
+        else:
+            problem = "is not a node of this cluster, because none of these is on this machine"
+        raise InterfaceError(
+            f"{SELF!r} {problem}: {self._described(found or self._listed)}",
+            advice="Name the node by its address, name or id.",
+        )
+
+    @property
+    def _listed(self) -> list[Node]:
+        """The members. If no node tells who they are, the given addresses stand for them."""
+        return [node for node in self.nodes if node.id is not None] or self.nodes
+
+    def _described(self, nodes: Sequence[Node]) -> str:
+        """These nodes, each with its address, name and id."""
+        names = self.names()
+        described = []
+        for node in nodes:
+            if node.id is None:
+                described.append(node.address)
+            elif names.get(node.address):
+                described.append(f"{node.address} ({names[node.address]}, id {node.id:x})")
+            else:
+                described.append(f"{node.address} (id {node.id:x})")
+        return ", ".join(described)
+
+
+def find_member(
+    members: Iterable[ServerInfo | StoredMember],
+    wanted: str,
+    names: Mapping[int, str] | None = None,
+    *,
+    lenient: bool = False,
+) -> str:
+    """The address of the member that `wanted` names (see View.find). `names`: the product's, by id. Raises
+    InterfaceError."""
+    view = View([Node(member.address, member.id) for member in members])
+    view.names = lambda: {node.address: (names or {}).get(node.id or 0, "") for node in view.nodes}
+    return view.find(wanted, lenient=lenient).address
+
+
+def moved_leader(leader: Node) -> ServerInfo | None:
+    """The leader's entry in its own list, if it has another address there: the node was started with a new one."""
+    own = next((member for member in leader.members if member.id == leader.named_id), None)
+    return own if own is not None and own.address != leader.address else None
+
+
+def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
+    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be."""
+    if node is leader:
+        return ""
+    if not node.members:
+        # Leaders do not update spares, so a newly added one has no data, either.
+        return "" if member.role == SPARE else BLANK
+    other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
+    if other is not None and member.role != SPARE:
+        return f"another node runs at its address, with the id {other:x}"
+    if leader is not None and leads_its_own(node, nodes):
+        return "it leads a cluster of its own"
+    return ""
+
+
+def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
+    """Whether a majority of the voters that `node` lists names it as the leader, by the answers of `nodes`."""
+    if not node.claims_to_lead:
+        return False
+    voters = [member for member in node.members if member.role == VOTER]
+    followers = {one.address for one in nodes if one.named_leader == node.address}
+    # The leader itself counts by its id, because it may be listed with an old address.
+    following = sum(member.id == node.named_id or member.address in followers for member in voters)
+    return following >= majority(len(voters))

@@ -1,0 +1,401 @@
+"""Ask all nodes of a cluster at the same time, combine their answers, and repeat that until something has happened."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from functools import cache, partial
+from time import monotonic
+
+from ...driver import VOTER, Listener, Network
+from ...driver.node.restart_marker import split_weight
+from ...driver.quirks.releases import QUESTIONS, identify
+from ...driver.routing.cluster_identity import is_same
+from ...driver.routing.no_leader import believed
+from ...driver.transport.dial import split_address
+from ...errors import Error, InterfaceError, NodeUnreachable, NoLeader
+from ...system.interrupts import sleep
+from ...system.threads import Inbox, start_thread
+from ...wire.messages import Describe
+from .drain_marker import marker_in
+from .kept_connections import KeptConnections
+from .naming import SELF
+from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
+from .target import Target
+
+# Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
+# nothing waits for them until they answer.
+Silence = dict[str, tuple[Error, "Question"]]
+
+# Gets the nodes that have answered, and those that have not. Once the answers suffice, it returns how many more
+# seconds to wait for the rest.
+WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
+
+# Seconds.
+_PROMPT = 0.5  # a node that fails later than this has delayed us
+_STEP = 2.0  # for a step with one node, while we wait for something
+_GRACE = 0.5  # for a stand-by or a spare after all voters have answered
+_HEARD = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
+_FIRST_PAUSE, _LONGEST_PAUSE = 0.01, 0.5  # between two polls
+
+
+class Question:
+    """What one node is asked, in its own thread. `seconds`: how long it took; None until then."""
+
+    def __init__(
+        self, address: str, network: Network, timeout: float | None, done: Inbox, with_release: bool = False
+    ) -> None:
+        self._with_release = with_release
+        self.node = Node(address)
+        self.begun = monotonic()
+        self.seconds: float | None = None
+        start_thread(self._ask, (network, timeout, done))
+
+    def _ask(self, network: Network, timeout: float | None, done: Inbox) -> None:
+        node = self.node
+        try:
+            with network.connect(node.address, timeout) as connection:
+                named = connection.leader()
+                begun = monotonic()
+                node.members = connection.cluster()
+                node.latency = (monotonic() - begun) * 1000
+                if self._with_release:
+                    connection.foresee((Describe(), 0), *QUESTIONS)  # so that it takes no further round trip
+                metadata = connection.describe()
+                node.named_leader, node.named_id = named.address, named.id
+                node.failure_domain = metadata.failure_domain
+                node.weight, node.restart_mark = split_weight(metadata.weight)
+                node.drain_marker = marker_in(metadata.weight)
+                if connection.certificate is not None:
+                    node.certificate_days = connection.certificate.days_left
+                if self._with_release:
+                    with suppress(NodeUnreachable):  # it has answered all that decides whether it is online
+                        node.release = identify(connection)
+        except Error as error:
+            node.error = error
+        finally:
+            self.seconds = monotonic() - self.begun
+            done.put(self)
+
+
+def look(
+    addresses: Iterable[str],
+    network: Network | None = None,
+    timeout: float | None = None,
+    listener: Listener | None = None,
+    silence: Silence | None = None,
+    wait_rule: WaitRule | None = None,
+    *,
+    with_releases: bool = False,
+) -> View:
+    """Ask `addresses`, and every member that they name, at the same time. Each step may take `timeout` seconds.
+
+    Never fails: a node that does not answer is returned with an error. The listener hears the answers.
+
+    `silence`: nodes that did not answer earlier; new ones are added. Without `wait_rule`, wait for all nodes. If no
+    node answers, ask the members that `network` remembers. `with_releases`: also find out each node's release.
+    """
+    network = network or Network()
+    silence = {} if silence is None else silence
+    servers = list(dict.fromkeys(addresses))
+
+    def ask(addresses: Iterable[str]) -> View:
+        return _merged(_Round(network, timeout, silence, wait_rule, with_releases).answers(addresses))
+
+    view = ask(servers)
+    if network.remembered is not None and view.leader is not None:
+        network.remembered.note(servers, view.leader.members)
+    elif network.remembered is not None and not any(node.is_online for node in view.nodes):
+        others = network.remembered.others(servers)
+        wider = ask(member.address for member in others)
+        # The remembered addresses may belong to another cluster by now.
+        if wider.authority is not None and is_same(servers, others, wider.authority.members):
+            view = wider
+    view.product = network.product
+    view.via = network.via
+    if network.product is not None:
+        view.names = cache(partial(_names, view, network))
+    if listener is not None:
+        listener.detail(f"asked all nodes: {'; '.join(view.report())}")
+    return view
+
+
+def _names(view: View, network: Network) -> dict[str, str]:
+    from .product_members import ask, names_in  # only the clusters of products need it
+
+    return names_in(view, ask(view, network))
+
+
+class _Round:
+    """One round of questions: to some nodes, and to all others that they name. See `look` for the arguments."""
+
+    def __init__(
+        self, network: Network, timeout: float | None, silence: Silence, wait_rule: WaitRule | None, with_releases: bool
+    ) -> None:
+        self._with_releases = with_releases
+        self._network = network
+        self._timeout = timeout
+        self._silence = silence
+        self._wait_rule = wait_rule
+        self._nodes: dict[str, Node | None] = {}  # in the order in which they were asked; None: no answer so far
+        self._pending: dict[str, Question] = {}
+        self._done = Inbox()
+        self._deadline: float | None = None  # None until the wait rule is satisfied
+
+    def answers(self, addresses: Iterable[str]) -> list[Node]:
+        """What these nodes say, and all that they name, in the order in which they were asked."""
+        for address in addresses:
+            self._ask(address)
+        while self._pending and not self._is_over():
+            question = self._done.take(self._time_left())
+            while question is not None:  # the wait rule is to see all answers that have arrived
+                self._note_answer(question)
+                question = self._done.take()
+        for question in self._pending.values():
+            self._give_up_on(question)
+        return [node for node in self._nodes.values() if node is not None]
+
+    def _ask(self, address: str) -> None:
+        if address in self._nodes:
+            return
+        if error := self._still_silent(address):
+            self._nodes[address] = Node(address, error=error)
+        else:
+            self._nodes[address] = None
+            self._pending[address] = Question(address, self._network, self._timeout, self._done, self._with_releases)
+
+    def _still_silent(self, address: str) -> Error | None:
+        """The error of a node that has delayed us before, unless it has answered in the background since."""
+        if address not in self._silence:
+            return None
+        error, question = self._silence[address]
+        if question.seconds is None:
+            return error
+        if question.node.error is None:
+            del self._silence[address]
+            return None
+        self._silence[address] = question.node.error, Question(address, self._network, self._timeout, Inbox())
+        return question.node.error
+
+    def _note_answer(self, question: Question) -> None:
+        node = question.node
+        del self._pending[node.address]
+        self._nodes[node.address] = node
+        if node.error is not None and (question.seconds or 0.0) > _PROMPT:
+            self._silence[node.address] = node.error, question
+        for member in node.members:
+            self._ask(member.address)
+        if node.named_leader:
+            self._ask(node.named_leader)  # it may be listed with another address
+
+    def _is_over(self) -> bool:
+        """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
+        if self._deadline is None and self._wait_rule is not None:
+            heard = [node for node in self._nodes.values() if node is not None]
+            more = self._wait_rule(heard, [question.node for question in self._pending.values()])
+            if more is not None:
+                self._deadline = monotonic() + more
+        return self._time_left() <= 0
+
+    def _time_left(self) -> float:
+        if self._deadline is None:
+            return 60.0  # any time will do, because each question ends by its own timeout
+        return self._deadline - monotonic()
+
+    def _give_up_on(self, question: Question) -> None:
+        address = question.node.address
+        error = NodeUnreachable(f"no answer within {monotonic() - question.begun:.1f} s", node=address)
+        self._silence[address] = error, question
+        self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
+
+
+def once_led(more: float = 0.0) -> WaitRule:
+    """A rule that stops `more` seconds after a majority of the voters has named the leader."""
+
+    def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
+        leader = leader_of(heard)
+        return more if leader is not None and leads_its_own(leader, heard) else None
+
+    return wait_rule
+
+
+def once_heard(wanted: str, lenient: bool) -> WaitRule:
+    """A rule that stops when the member `wanted` (see View.find) has answered."""
+
+    def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
+        leader = leader_of(heard)
+        if leader is None or wanted.lower() == SELF:  # only the whole view tells which node that is
+            return None
+        try:
+            address = find_member(leader.members, wanted, lenient=lenient)
+        except InterfaceError:
+            return None  # it may be the product's name for a node, which only the whole view tells
+        return 0.0 if any(node.address == address for node in heard) else None
+
+    return wait_rule
+
+
+def _merged(nodes: Sequence[Node]) -> View:
+    """Combine the answers: who are the members, who leads, and who is not what its address says."""
+    leader = leader_of(nodes)
+    by_address = {node.address: node for node in nodes}
+    authority = leader
+    if authority is None:
+        source = believed({node.address: node.members for node in nodes if node.members})
+        if source is None:
+            return View(nodes)  # no node knows of a cluster
+        authority = by_address[source]
+    moved = moved_leader(leader) if leader else None
+    merged = []
+    for member in authority.members:
+        node = by_address.pop(member.address)
+        if leader is not None and member is moved and not node.claims_to_lead:
+            # The leader runs at a new address. It stands for this member, whatever answers at the old one.
+            del by_address[leader.address]
+            leader.listed_as = member.address
+            node = leader
+        node.id, node.role = member.id, member.role
+        node.is_leader = node is leader
+        if node.is_online and (why := mistaken(node, member, leader, nodes)):
+            node.error = NodeUnreachable(why, node=node.address)
+            node.is_replaced = True
+        merged.append(node)
+    non_members = [node for node in by_address.values() if not _is_alias(node, merged)]
+    return View(merged + non_members, authority)
+
+
+def leader_of(nodes: Sequence[Node]) -> Node | None:
+    """The node that says it leads. If several do, because one was cut off, take the one named most often, preferably
+    one that is listed with its address."""
+    claims = [node for node in nodes if node.claims_to_lead]
+    named = [node.named_leader for node in nodes]
+    return max(claims, key=lambda node: (named.count(node.address), moved_leader(node) is None), default=None)
+
+
+def _is_alias(node: Node, members: Sequence[Node]) -> bool:
+    """Whether this is another name for a member, such as localhost:9001 for 127.0.0.1:9001."""
+    own = _endpoints(node.address)
+    return any(own & _endpoints(member.address) for member in members)
+
+
+def _endpoints(address: str) -> set[object]:
+    try:
+        host, port = split_address(address)
+        return {entry[4][:2] for entry in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
+    except (OSError, UnicodeError, InterfaceError):
+        return set()
+
+
+class Poller:
+    """Polls the cluster for `target.wait` seconds, until a condition holds."""
+
+    def __init__(self, target: Target, listener: Listener, *, with_releases: bool = False) -> None:
+        self._with_releases = with_releases
+        self._target = target
+        self._listener = listener
+        self._begun = monotonic()
+        self._pause = _FIRST_PAUSE
+
+    @property
+    def elapsed(self) -> float:
+        return monotonic() - self._begun
+
+    @property
+    def left(self) -> float:
+        return self._target.wait - self.elapsed
+
+    def keep_waiting(self, what: str) -> bool:
+        """Pause before the next poll, and show what we are waiting for. Returns False when time is up."""
+        if self.left <= 0:
+            self._listener.waiting("")
+            return False
+        self._listener.waiting(f"{what} ({self.elapsed:.0f} s of at most {self._target.wait:g} s)")
+        sleep(min(self._pause, max(self.left, 0.0)))
+        self._pause = min(self._pause * 1.5, _LONGEST_PAUSE)
+        return True
+
+    def look(self) -> View:
+        """The cluster as plans need it: with what the product's tables say about each node. Never fails."""
+        target = self._target
+        timeout = min(target.network.timeout, _STEP)
+        view = look(
+            target.addresses,
+            target.network,
+            timeout,
+            self._listener,
+            target.silence,
+            _once_voters_answered,
+            with_releases=self._with_releases,
+        )
+        if view.product is not None and view.product.has_member_states:
+            from .product_members import add_states, recent_members  # only the clusters of products need it
+
+            add_states(view, recent_members(view, target))
+        return view
+
+    def settled(self, view: View) -> View:
+        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""
+        since = self._target.cut_off
+        while view.leader is not None:
+            # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
+            now = {node.address: since.get(node.address, monotonic()) for node in view.cut_off}
+            since.clear()
+            since.update(now)
+            if all(monotonic() - begun > _HEARD for begun in now.values()):
+                break
+            if not self.keep_waiting(f"{' and '.join(now)}: not following the leader"):
+                break
+            view = self.look()
+            self._listener.waiting("")
+        return view
+
+    def look_with_leader(self) -> View:
+        """The cluster, as soon as a majority of the voters names a leader. Raises NoLeader."""
+        while True:
+            view = self.settled(self.look())
+            if view.leader_is_confirmed:
+                self._listener.waiting("")
+                return view
+            if not self.keep_waiting("no leader"):
+                raise view.out_of_reach() or NoLeader(
+                    f"no leader within {self._target.wait:g} s that a majority of the voters confirms", view.report()
+                )
+
+
+def _once_voters_answered(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
+    """Wait for voters, because they decide. The other nodes are not needed to judge the cluster."""
+    leader = leader_of(heard)
+    if leader is None:
+        return None
+    others = [member.address for member in leader.members if member.role != VOTER]
+    return _GRACE if all(node.address in others for node in waiting) else None
+
+
+class Watcher:
+    """Looks at the cluster again and again, with all nodes that it has at the time, and keeps one connection to each.
+    A context manager.
+
+    Each node has `interval` seconds to answer, but at least one and at most two, or the network's limit if that is
+    shorter. So a node that hangs does not delay the others for longer.
+    """
+
+    def __init__(self, target: Target, interval: float) -> None:
+        self._given = list(target.addresses)
+        self._known: list[str] = []
+        timeout = min(target.network.timeout, _STEP, max(interval, 1.0))
+        self._network = KeptConnections(timeout, target.network.dial)
+
+    def __enter__(self) -> Watcher:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._network.close()
+
+    def look(self, wait_rule: WaitRule | None = None) -> View:
+        """The present state of the cluster. Never fails; see `look`."""
+        view = look([*self._known, *self._given], self._network, wait_rule=wait_rule)
+        if view.leader is not None:
+            self._known = [node.address for node in view.nodes if node.role is not None]
+        self._network.close(but=[node.address for node in view.nodes])
+        return view

@@ -1,0 +1,244 @@
+"""Judge what a product keeps beside dqlite: its own lists of members, with their states, versions and certificates."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ...driver.transport import certificate
+from ...errors import ConfigurationError, reason_of
+from ...products import Product
+from ...products.facts import Heartbeat, Listed
+from ...wording import counted, listed, plural
+from .health import SOON, about_expiry
+from .node import View
+from .product_members import Membership, is_same, on_this_machine
+
+_MOST_NAMED = 5  # members in one sentence
+_CLOCKS_DIFFER = 2.0  # seconds; a smaller difference may be only the time that the answer took
+
+
+@dataclass
+class ProductFindings:
+    """What `health` has found beyond the answers of the nodes.
+
+    unchecked    what could not be checked, and why
+    names        the product's names for the nodes, by address
+    named        every name of a member that was seen
+    product      whose list of members was read; if None, the rest is empty
+    members      that list
+    mismatched   the addresses that are in one list of members, and not in another
+    behind       the members that have not been upgraded
+    days         until the members' own certificates expire, by name
+    """
+
+    problems: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    unchecked: list[str] = field(default_factory=list)
+    names: Mapping[str, str] = field(default_factory=dict)
+    named: list[str] = field(default_factory=list)
+    product: Product | None = None
+    members: list[Listed] = field(default_factory=list)
+    mismatched: set[str] = field(default_factory=set)
+    behind: list[Listed] = field(default_factory=list)
+    days: dict[str, float] = field(default_factory=dict)
+
+    @property
+    def offline(self) -> list[Listed]:
+        """The members that the product counts as offline. A pending one is reported as that."""
+        return [member for member in self.members if member.state.is_offline and not member.is_pending]
+
+    @property
+    def evacuated(self) -> list[Listed]:
+        return [member for member in self.members if member.state.is_evacuated]
+
+    def note_expiry(self, what: str, days: float, cure: str) -> None:
+        if days < 0:
+            self.problems.append(f"{what} {about_expiry(days)}. {cure}")
+        elif days < SOON:
+            self.warnings.append(f"{what} {about_expiry(days)}")
+
+
+def judge(view: View, membership: Membership) -> ProductFindings:
+    """Hold the product's list of members against the cluster."""
+    found = ProductFindings()
+    if membership.unchecked:
+        found.unchecked.append(f"the application's members and versions: {membership.unchecked}")
+    elif membership.product is not None and membership.product.member_tables:
+        found.product, found.members = membership.product, membership.members
+        found.named += [member.name for member in found.members]
+        _compare_with_dqlite(found, membership.product, view)
+        _compare_with_this_machine(found, membership.product, view)
+        _compare_versions(found, membership.product, membership, view)
+        _check_certificates(found, membership.product)
+        _check_states(found, membership.product, view)
+    return found
+
+
+def _named(member: Listed) -> str:
+    return f"{member.name} ({member.address})" if member.address else member.name
+
+
+def _answers(member: Listed, view: View) -> bool:
+    return any(node.is_online and is_same(member, node) for node in view.nodes)
+
+
+def _compare_with_dqlite(found: ProductFindings, product: Product, view: View) -> None:
+    nodes = [node for node in view.nodes if node.role is not None]
+    for member in found.members:
+        node = next((node for node in nodes if is_same(member, node)), None)
+        cure = product.cure_for_missing(member, len(nodes))
+        if member.is_pending:
+            if node is not None:
+                remove = product.forget_command(member, is_lost=not node.is_online)
+                cure = f"If that lasts longer than a minute, run: {remove}"
+            found.problems.append(f"{_named(member)} is pending: it has not finished joining. {cure}")
+        elif node is None:
+            found.mismatched.add(member.address)
+            found.problems.append(f"{product.title} lists {_named(member)}, but dqlite does not. {cure}")
+    for node in nodes:
+        if not any(is_same(member, node) for member in found.members):
+            found.mismatched.add(node.address)
+            cure = product.cure_for_unlisted(node.address)
+            found.problems.append(f"dqlite lists {node.address}, but {product.title} does not. {cure}")
+
+
+def _compare_with_this_machine(found: ProductFindings, product: Product, view: View) -> None:
+    """Members about which the table and dqlite differ are reported already."""
+    if not (product.local_list and product.home):
+        return
+    what = f"{product.local_list} on this machine"
+    try:
+        local = {member.address: member for member in on_this_machine(product)}
+    except OSError as error:
+        found.unchecked.append(f"{what}: {error.filename or 'it'} cannot be read: {reason_of(error)}")
+        return
+    in_table = {member.address: member for member in found.members}
+    in_dqlite = {node.listed_as or node.address for node in view.nodes if node.role is not None}
+    cure = f"Heartbeats correct that within a minute. If not, run here: {product.service(product.home).restart}"
+    for address, member in in_table.items():
+        if address in in_dqlite and address not in local and not member.is_pending:
+            found.mismatched.add(address)
+            found.problems.append(f"{what} lacks the member {_named(member)}. {cure}")
+    for address, member in local.items():
+        if address not in in_dqlite and address not in in_table:
+            found.mismatched.add(address)
+            found.problems.append(f"{what} lists {_named(member).strip()}, which is not a member. {cure}")
+            if member.name:
+                found.named.append(member.name)
+
+
+def _compare_versions(found: ProductFindings, product: Product, membership: Membership, view: View) -> None:
+    """An upgraded member writes its versions into the table, and then serves nobody until all have the same."""
+    members = [member for member in found.members if not member.is_pending]
+    if not members:
+        return
+    if not all(member.version for member in members):
+        found.unchecked.append(f"the members' versions: it is not known where {product.title} keeps them")
+        return
+    newest = max(members, key=lambda member: list(member.version.values()))
+    for member in members:
+        versions = ", ".join(
+            f"{name} {own} instead of {newest.version[name]}"
+            for name, own in member.version.items()
+            if own < newest.version[name]
+        )
+        if not versions:
+            continue
+        found.behind.append(member)
+        cure = f"Upgrade and restart {product.title} on {member.name}."
+        sql = product.upgrade_sql(membership.tables, member, newest)
+        if sql and not _answers(member, view):
+            cure += f" If it is gone for good, run: {product.dqshell(product.database, sql)}"
+        found.problems.append(
+            f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}. {cure}"
+        )
+
+
+def _check_certificates(found: ProductFindings, product: Product) -> None:
+    for member in found.members:
+        if not member.certificate:
+            continue
+        what = f"the member certificate of {_named(member)}"
+        try:
+            if not certificate.is_pem(member.certificate):  # it would be taken for a path
+                raise ConfigurationError("not PEM")
+            found.days[member.name] = certificate.read(member.certificate)[0].days_left
+        except ConfigurationError:
+            found.unchecked.append(f"{what}: it cannot be read")
+            continue
+        remove = product.remove_command(member.name, member.address, is_lost=True)
+        cure = f"The others refuse its new connections. To let it join again with a new one, run: {remove}"
+        found.note_expiry(what, found.days[member.name], cure)
+
+
+def _check_states(found: ProductFindings, product: Product, view: View) -> None:
+    """Report the members that the product counts as offline, and those that it has evacuated."""
+    down = [member for member in found.offline if not _answers(member, view)]
+    if down:
+        found.problems.append(_count_as_offline(down, product))
+    answering = [member for member in found.offline if member not in down]
+    if answering:
+        found.problems.append(f"{_count_as_offline(answering, product)}. {_why_offline(answering, found, view)}")
+    # Somebody has evacuated them on purpose, so this is only a warning, as for a drained node.
+    for member in found.evacuated:
+        restore = product.restore_command(member.name)
+        found.warnings.append(f"{_named(member)} is evacuated. When its maintenance is over, run: {restore}")
+
+
+def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
+    heartbeats = [member.state.heartbeat for member in members if member.state.heartbeat is not None]
+    return min(heartbeats, key=lambda heartbeat: heartbeat.age)
+
+
+def _count_as_offline(members: Sequence[Listed], product: Product) -> str:
+    names = listed([_named(member) for member in members], _MOST_NAMED)
+    return f"{product.title} counts {names} as offline: no heartbeat for {_duration(_latest_heartbeat(members).age)}"
+
+
+def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) -> str:
+    """The likely cause if members count as offline although their nodes answer."""
+    assert view.leader is not None  # the table was read there
+    assert found.product is not None
+    they_answer = plural(len(members), "Its node answers", "Their nodes answer")
+    leader = next((member for member in found.members if is_same(member, view.leader)), None)
+    if leader is not None and _sends_no_heartbeats(leader):
+        return f"{they_answer}, but {_about_silent_leader(leader, found.product, view)}"
+    offset = _latest_heartbeat(members).clock_offset
+    if abs(offset) < _CLOCKS_DIFFER:
+        return (
+            f"{they_answer}. A member that has just started is online again with the next heartbeat. If that does not "
+            f"happen, look for failed heartbeats in the log of the leader {view.leader.address}"
+        )
+    direction = "behind" if offset > 0 else "ahead of"
+    return (
+        f"{they_answer}, so a wrong clock is a likely cause: the clock of the leader {view.leader.address} is "
+        f"{_duration(abs(offset))} {direction} that of this machine"
+    )
+
+
+def _sends_no_heartbeats(leader: Listed) -> bool:
+    """Each round also stamps the leader's own row. If that is old by its own clock, no clock is to blame."""
+    heartbeat = leader.state.heartbeat
+    return heartbeat is not None and (leader.silence or 0.0) >= heartbeat.threshold
+
+
+def _about_silent_leader(leader: Listed, product: Product, view: View) -> str:
+    """LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
+    They read that copy when they start, and do not notice a vote that they get in dqlite alone."""
+    condition = "Unless it was elected only seconds ago"
+    if len(view.voters) == 1:
+        condition = "If a drain has lent it the vote, undrain the other member. Otherwise"
+    cure = f"{condition}, restart {product.title} on {leader.name}"
+    if product.home:  # which tells how it is installed
+        cure += f". There, run: {product.service(product.home).restart}"
+    return (
+        f"the leader {leader.name} sends no heartbeats. Most likely, its {product.title} does not know that it is a "
+        f"voter, because it got that role in dqlite alone. {cure}"
+    )
+
+
+def _duration(seconds: float) -> str:
+    if seconds < 120:
+        return f"{seconds:.0f} s"
+    return counted(round(seconds / 60), "minute")

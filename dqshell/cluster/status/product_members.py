@@ -1,0 +1,162 @@
+"""Read a product's own list of members: from its database, or from its files on this machine."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from time import monotonic
+from typing import Any
+
+from ... import products
+from ...driver import Connection, Network
+from ...driver.routing.databases import exists
+from ...errors import DatabaseError, Interrupted
+from ...products import Product
+from ...products.facts import Listed, Tables
+from ...sqltext.quoting import text_literal
+from ...storage.files import Folder
+from ...wire.messages import Open, QuerySql
+from .node import Node, View
+from .target import Target
+
+_STEP = 2.0  # seconds for each step with the leader, if a command can do without the answer
+_RECENT = 10.0  # seconds for which a command relies on the list that it has read
+
+
+@dataclass
+class Membership:
+    """What a database says about the members of its product.
+
+    product    None if the tables are those of none
+    unchecked  why `members` could not be read; "" if they were, or if the product has no list
+    """
+
+    product: Product | None
+    tables: Tables = field(default_factory=dict)
+    members: list[Listed] = field(default_factory=list)
+    unchecked: str = ""
+
+    def at(self, address: str) -> Listed | None:
+        return next((member for member in self.members if member.address == address), None)
+
+
+def tables_sql(wanted: Collection[str]) -> str:
+    """The query for the names of all tables, and for the columns of the `wanted` ones."""
+    columns = "(SELECT group_concat(name) FROM pragma_table_info(m.name))"
+    names = ", ".join(map(text_literal, sorted(wanted)))
+    return f"SELECT name, CASE WHEN name IN ({names}) THEN {columns} END FROM sqlite_master AS m WHERE type = 'table'"
+
+
+def tables_of(rows: Sequence[Sequence[Any]]) -> Tables:
+    """The result of that query."""
+    return {str(name): str(columns or "").split(",") for name, columns in rows}
+
+
+def read(connection: Connection, database: str, assumed: Product | None) -> Membership:
+    """Open a database on the leader, and recognise its product. Takes two round trips at most. Raises DatabaseError."""
+    sql = tables_sql({table for product in products.ALL for table in product.member_tables})
+    connection.foresee((Open(database), 0), (QuerySql(0, sql), 0))
+    connection.open(database)
+    tables = tables_of(connection.query(sql).fetchall())
+    product = products.by_tables(tables, assumed)
+    if product is None:
+        whose = f"{assumed.title}, as dqshell knows them" if assumed else "any application that dqshell knows"
+        return Membership(None, tables, unchecked=f"{database} does not have the tables of {whose}")
+    found = Membership(product, tables)
+    if not product.member_tables:
+        return found
+    members = _members(connection, product, tables)
+    if members is None:
+        found.unchecked = f"the list of members in {database} has a form that dqshell does not know"
+    else:
+        found.members = members
+    return found
+
+
+def _members(connection: Connection, product: Product, tables: Tables) -> list[Listed] | None:
+    """The product's list of members; None if its columns or values are not as we know them."""
+    sql = product.members_sql(tables)
+    if not sql:
+        return None
+    try:
+        return [product.member(row) for row in connection.query(sql).fetchall()]
+    except (ValueError, TypeError, AttributeError):
+        return None
+
+
+def ask(view: View, network: Network) -> Membership:
+    """The same with a connection of its own, for the cluster's product. A failure only makes it `unchecked`."""
+    product = network.product
+    if product is None or not product.member_tables:
+        return Membership(product)
+    if view.leader is None or not view.leader_is_confirmed:
+        return Membership(product, unchecked="there is no leader")
+    try:
+        # It is closed even if the network keeps connections, because it could open no database again.
+        with closing(network.connect(view.leader.address, min(_STEP, network.timeout))) as connection:
+            return read(connection, product.database, product)
+    except Interrupted:
+        raise
+    except DatabaseError as error:
+        return Membership(product, unchecked=error.message)
+
+
+def recent_members(view: View, target: Target) -> Sequence[Listed]:
+    """The members in the product's table. If that cannot be read now, those that were read before, or none.
+
+    Commands look at the cluster many times a second, so the table is read again only after some seconds. That holds
+    after a failure, too: a leader that answers no query must not delay each look.
+    """
+    known = target.product_list
+    is_recent = known.asked_at is not None and monotonic() - known.asked_at < _RECENT
+    if is_recent or not view.leader_is_confirmed:
+        return known.members
+    if known.members or _has_database(view, target.network):
+        known.members = ask(view, target.network).members or known.members
+    known.asked_at = monotonic()
+    return known.members
+
+
+def _has_database(view: View, network: Network) -> bool:
+    """Whether the product's database is known to exist. Opening one that does not would create it."""
+    assert view.leader is not None
+    assert network.product is not None
+    if network.transport == network.product.transport:
+        return True  # the product's own server has let us in
+    try:
+        return exists(network.product.database, view.leader.address, view.leader.members, network)
+    except Interrupted:
+        raise
+    except DatabaseError:
+        return False
+
+
+def add_states(view: View, members: Sequence[Listed]) -> None:
+    """Note on each node what the product's table says about it."""
+    for node in view.nodes:
+        node.product_state = next((member.state for member in members if is_same(member, node)), None)
+
+
+def on_this_machine(product: Product) -> list[Listed]:
+    """The members in the product's files here; none if it has no `home`. Raises OSError."""
+    return product.local_members(Folder(product.data_directory(product.home))) if product.home else []
+
+
+def is_same(member: Listed, node: Node) -> bool:
+    """Whether a member in the product's table is this node."""
+    if member.id is not None:
+        return member.id == node.id
+    return member.address in (node.address, node.listed_as)
+
+
+def names_in(view: View, found: Membership) -> dict[str, str]:
+    """The names of the nodes, by address. If the database does not tell, the files on this machine may."""
+    names = {node.address: one.name for one in found.members for node in view.nodes if is_same(one, node)}
+    product = found.product or view.product
+    if names or product is None:
+        return names
+    try:
+        return {member.address: member.name for member in on_this_machine(product) if member.name}
+    except OSError:
+        return {}

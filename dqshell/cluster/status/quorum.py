@@ -1,0 +1,122 @@
+"""Calculate majorities, with pure functions over plain data."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import TYPE_CHECKING, Any
+
+from ...driver import VOTER
+from ...driver.node import restart_marker
+from ...wording import counted
+
+if TYPE_CHECKING:
+    from .drain_marker import DrainMarker
+
+# The weight of a drained node. It tells every machine that the node may go down.
+DRAINED_WEIGHT = restart_marker.DRAINED_WEIGHT
+
+NOT_PREFERRED = 1 << 30
+
+
+@dataclass(eq=False)
+class Member:
+    """One member of a cluster.
+
+    role           0 voter, 1 stand-by, 2 spare
+    online         it answers; a voter must also name the leader
+    latency        in milliseconds
+    drained        it may go down at any time
+    marker         who drained it and when; None if the node has no drain marker, or if it was not read
+    drained_here   this user has drained it, on this machine
+    replaced       it is not online, and another node runs at its address
+    cut_off        it is not online, although it answers: a voter that names no leader, or another one
+    needs_restart  it must not get the leadership before it was restarted
+    avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
+    preference     its place among the preferred leaders, from 0
+    is_managed     its application chooses the roles, as all that we know do
+    keeps_role     its application would not learn of a role that we give it (see Product.keeps_role)
+    """
+
+    id: int
+    address: str
+    role: int
+    _: KW_ONLY
+    online: bool = True
+    leads: bool = False
+    domain: int | None = None
+    weight: int | None = None
+    latency: float | None = None
+    drained: bool = False
+    marker: DrainMarker | None = None
+    drained_here: bool = False
+    replaced: bool = False
+    cut_off: bool = False
+    needs_restart: bool = False
+    avoided: str = ""
+    preference: int = NOT_PREFERRED
+    is_managed: bool = False
+    keeps_role: bool = False
+
+    @property
+    def answers(self) -> bool:
+        return self.online or self.cut_off
+
+    @property
+    def absence(self) -> str:
+        """A sentence that says why it is not online."""
+        if self.cut_off:
+            return f"{self.address} answers, but does not follow the leader"
+        return f"{self.address} does not answer"
+
+    @property
+    def drained_by_others(self) -> bool:
+        """Whether somebody else works on it, who will also undrain it."""
+        return self.marker is not None and not self.drained_here
+
+    @property
+    def maintenance(self) -> str:
+        """A sentence about its drain marker. Only a rolling restart sets that again after the restart."""
+        assert self.marker is not None
+        since = "is not back in service yet" if self.marker.is_rolling else "has not restarted since"
+        return f"{self.address} was {self.marker}, and {since}"
+
+    def changed(self, **facts: Any) -> Member:
+        """A copy with some attributes changed."""
+        return replace(self, **facts)
+
+
+class Standing:
+    """The state of the votes. `tolerates`: how many more voters may fail; negative if the majority is lost."""
+
+    def __init__(self, members: Iterable[Member]) -> None:
+        voters = [member for member in members if member.role == VOTER]
+        self.voters = len(voters)
+        self.online = sum(member.online for member in voters)
+        self.quorum = majority(self.voters)
+        self.tolerates = self.online - self.quorum
+
+    @property
+    def works(self) -> bool:
+        """Whether there is a majority. Without one, nothing can be changed, and soon there is no leader."""
+        return self.tolerates >= 0
+
+    @property
+    def numbers(self) -> dict[str, int]:
+        """The numbers by the names that scripts know."""
+        return {"voters": self.voters, "online": self.online, "quorum": self.quorum, "tolerates": self.tolerates}
+
+    @property
+    def counts(self) -> str:
+        """Only the numbers."""
+        return f"{counted(self.voters, 'voter')}, {self.online} online, quorum {self.quorum}"
+
+    def __str__(self) -> str:
+        if self.works:
+            return f"{self.counts}: works, tolerates {counted(self.tolerates, 'more failure')}"
+        return f"{self.counts}: NO QUORUM, {-self.tolerates} more must come back"
+
+
+def majority(voters: int) -> int:
+    """The size of a majority of this many voters. For 0 it is 1, because that cluster is lost."""
+    return voters // 2 + 1

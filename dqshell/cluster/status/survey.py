@@ -1,0 +1,141 @@
+"""Look at the cluster before and after a change: wait for a confirmed leader, or for a node to be back."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from ...driver import SPARE, VOTER, Listener, ServerInfo
+from ...errors import NoLeader, Refused, TimedOut
+from ...system.shell_command import shell_command
+from .agreement import leaders, several_clusters
+from .health import answering, for_a_majority
+from .node import Node, View
+from .probe import Poller, look
+from .target import Target
+
+_REFILL = 5.0  # seconds in which a leader may fill an empty node that has kept its id
+
+
+class PatientPoller(Poller):
+    """A poller that gives the `awaited` nodes the whole --timeout to answer.
+
+    An ordinary look gives a voter two seconds at most, and other nodes only a moment more than the voters took. So a
+    node that is far away or busy would seem to be down each time.
+    """
+
+    def __init__(self, target: Target, listener: Listener, awaited: Collection[str] = ()) -> None:
+        super().__init__(target, listener)
+        self._awaited = awaited
+
+    def look(self) -> View:
+        view, target = super().look(), self._target
+        late = [address for address in self._awaited if address in target.silence]
+        if not late:
+            return view
+        for address in late:
+            del target.silence[address]
+        slow_view = look(target.addresses, target.network, listener=self._listener, silence=target.silence)
+        product_states = {node.address: node.product_state for node in view.nodes}
+        for node in slow_view.nodes:
+            node.product_state = product_states.get(node.address)
+        return slow_view
+
+
+def survey(target: Target, listener: Listener, patient: bool = False, awaited: Collection[str] = ()) -> View:
+    """The cluster, with a leader that a majority of the voters names. Waits for an election that may be in progress.
+
+    Raises NoLeader. If no majority answers, that happens immediately, unless `patient`, because it may come back.
+    Raises Refused if the addresses belong to several clusters.
+    """
+    clock = PatientPoller(target, listener, awaited)
+    view = clock.settled(clock.look())
+    if _lacks_majority(view):
+        view = look(target.addresses, target.network, listener=listener)  # now give slow nodes their full time
+    while error := view.out_of_reach():  # only time tells that from a leader that has just failed
+        if not clock.keep_waiting(error.message):
+            raise error
+        view = clock.settled(clock.look())
+    listener.waiting("")
+    if _lacks_majority(view) and not patient:
+        if not view.voters:
+            raise NoLeader(view.no_members, view.report())
+        advice = f"Nothing can be changed without a majority of the voters: {for_a_majority(view)}."
+        raise NoLeader(str(answering(view)), view.report(), advice=advice)
+    if not view.leader_is_confirmed:
+        view = clock.look_with_leader()
+    _check_that_one_is_meant(view, target)
+    return view
+
+
+def _lacks_majority(view: View) -> bool:
+    return not view.leader_is_confirmed and not view.majority_answers
+
+
+def _check_that_one_is_meant(view: View, target: Target) -> None:
+    """Raise Refused if nodes of two clusters were named. The first may still list a node that was recovered alone; that
+    node counts only if it was named, too."""
+    meant = {node.named_leader for node in view.nodes if node.address in target.addresses}
+    leading = leaders(view)
+    if any(node.address in meant and not node.is_leader for node in leading):
+        choices = " or ".join(shell_command("-s", node.address) for node in leading)
+        raise Refused(
+            f"not done: {several_clusters(view)}, and you have named nodes of both",
+            advice=f"Name nodes of only one cluster: {choices}.",
+        )
+
+
+def wait_until_followed(address: str, target: Target, listener: Listener, had_data: bool = False) -> None:
+    """Wait until the node at `address` answers, follows the leader that a majority has, and lists the same members.
+
+    Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
+    """
+    clock = PatientPoller(target, listener, [address])
+    last_hope = 0.0  # when it last did not look wiped
+    while True:
+        view = clock.look_with_leader()
+        node = next((found for found in view.nodes if found.address == address), None)
+        if node is None or node.role is None:
+            raise Refused(f"{address} is no longer a member of this cluster")
+        problem = _why_not_back(node, view)
+        is_wiped = had_data and (node.is_replaced or (node.is_online and not node.members))
+        if not is_wiped:
+            last_hope = clock.elapsed
+            if not problem:
+                return
+        elif clock.elapsed - last_hope > _REFILL or clock.left <= 0:
+            raise _must_be_replaced(node, view)
+        problem = problem or "has no data"
+        if not clock.keep_waiting(f"{address}: {problem}"):
+            raise TimedOut(
+                f"after {target.wait:g} s {address} is not back: {problem}",
+                advice="--wait allows more time, and --timeout more for each answer.",
+            )
+
+
+def _must_be_replaced(node: Node, view: View) -> Refused:
+    remove = shell_command("dqshell", "remove", node.address)
+    if view.product is not None:
+        remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=True) or remove
+    return Refused(
+        f"{node.address} has come back without its data, so it is no longer the same member",
+        advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}`, and "
+        "add it again as a new member.",
+    )
+
+
+def _why_not_back(node: Node, view: View) -> str:
+    """Why a node does not take part yet; "" if it does. Only voters learn who leads, and spares learn nothing."""
+    leader = view.leader
+    assert leader is not None
+    if node.error is not None:
+        return str(node.error)
+    if node.role == VOTER and node.named_leader != leader.address:
+        return "does not follow the leader yet"
+    if node.role != SPARE and roles_of(node.members) != roles_of(leader.members):
+        return "does not list the leader's members yet"
+    return ""
+
+
+def roles_of(members: Iterable[ServerInfo]) -> dict[int, int]:
+    """The roles in a node's list of members, by id."""
+    return {member.id: member.role for member in members}
