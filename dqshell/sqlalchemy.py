@@ -1,6 +1,6 @@
 """Let SQLAlchemy work on a cluster: create_engine("dqlite://10.0.0.1:9001/library").
 
-This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs is listed in docs/library.md.
+This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs is listed in docs/reference/library.md.
 """
 
 from __future__ import annotations

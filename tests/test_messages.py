@@ -1,4 +1,4 @@
-"""docs/messages.md quotes messages as the program has them. Other tests look for Facts in them."""
+"""docs/reference/messages.md quotes messages as the program has them. Other tests look for Facts in them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from tests.facts import Facts
 
 ROOT = Path(__file__).parent.parent
-ROWS = re.findall(r"^\| (`.*?) \| ", (ROOT / "docs" / "messages.md").read_text("utf-8"), re.MULTILINE)
+ROWS = re.findall(r"^\| (`.*?) \| ", (ROOT / "docs/reference/messages.md").read_text("utf-8"), re.MULTILINE)
 OF_SQLITE = {"database is locked"}
 
 

@@ -33,9 +33,9 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
-GUIDES = ("tutorial", "scripts", "formats", "operations", "recovery", "history", "archive", "monitoring")
-PAGES = ["README.md", *(f"docs/{guide}.md" for guide in GUIDES)]
-COLUMNS = {"README.md": 80, "docs/tutorial.md": 100}  # as a newcomer has it; the other pages do not break lines
+_GUIDES = ("tutorial", "scripts", "operations", "recovery", "history", "archive", "monitoring")
+PAGES = ["README.md", *(f"docs/guides/{guide}.md" for guide in _GUIDES), "docs/reference/formats.md"]
+COLUMNS = {"README.md": 80, "docs/guides/tutorial.md": 100}  # as a newcomer has it; the other pages do not break lines
 PORTS = ("9001", "9002", "9003", "9004")
 PROMPT = re.compile(r"(?P<prompt>\$ |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
 
@@ -169,19 +169,19 @@ def test_every_console_block_shows_what_happens(page: str, shell: Screen, free_p
 
 
 def test_exit_codes_and_formats_are_those_that_there_are() -> None:
-    scripts = (ROOT / "docs/scripts.md").read_text("utf-8")
+    scripts = (ROOT / "docs/guides/scripts.md").read_text("utf-8")
     for code, meaning in EXIT_CODE_MEANINGS.items():
         assert f"\n| {int(code)} | {meaning} |\n" in scripts
-    assert f" {len(MODE_NAMES)}, including CSV" in (ROOT / "docs/comparison.md").read_text("utf-8")
+    assert f" {len(MODE_NAMES)}, including CSV" in (ROOT / "docs/reference/comparison.md").read_text("utf-8")
 
 
 def test_examples_of_the_library_run(cluster: Sandbox, database: str, capsys: pytest.CaptureFixture[str]) -> None:
-    page = (ROOT / "docs/library.md").read_text("utf-8").replace('"library"', repr(database))
+    page = (ROOT / "docs/reference/library.md").read_text("utf-8").replace('"library"', repr(database))
     page = page.replace("/library?", f"/{database}?")
     program = "".join(re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL))
     for told, real in zip(("10.0.0.1:9001", "10.0.0.2:9001"), cluster.addresses, strict=False):
         program = program.replace(told, real)
-    exec(compile(program, "docs/library.md", "exec"), {"__name__": "example"})
+    exec(compile(program, "docs/reference/library.md", "exec"), {"__name__": "example"})
     shown = capsys.readouterr().out
     assert "Solaris 1961\n" in shown
     assert "UNIQUE constraint failed: books.id\n" in shown
@@ -193,7 +193,7 @@ def headings(page: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
-@pytest.mark.parametrize("page", [README, *sorted((ROOT / "docs").glob("*.md"))], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [README, *sorted((ROOT / "docs").rglob("*.md"))], ids=lambda page: page.name)
 def test_links_between_the_pages_lead_somewhere(page: Path) -> None:
     for link in re.findall(r"\]\((?!https?:)([^)]+)\)", page.read_text("utf-8")):
         file, _, heading = link.partition("#")

@@ -14,9 +14,9 @@ If none is left, the node is the SAME. An odd page is *lasting* if the leader, t
 Only lasting pages count against the node: of a page that keeps changing, it may hold a version that we never saw.
 
 A lasting page looks the same whether the node has lost a change or still waits for it. A *mark* tells which: it is a
-test write, and a node that has applied it has applied everything before it (see `CatchUp`). It is written
-only for a node that is *suspect*: lasting pages have survived several looks at which the node was up to date, or the
-time is over and the node is not catching up. A look is one more copy from the leader, with some from the node.
+test write, and a node that has applied it has applied everything before it (see cluster/readiness/catch_up.py). It is
+written only for a node that is *suspect*: lasting pages have survived several looks at which the node was up to date,
+or the time is over and the node is not catching up. A look is one more copy from the leader, with some from the node.
 
     suspect  mark         further condition                             verdict
     no                    there is time left                            LOOK_AGAIN

@@ -274,7 +274,7 @@ def how_to_find_out(
     node: str | None = None,
     is_only_voter: bool = False,
 ) -> str:
-    """The advice after an unknown outcome; docs/scripts.md explains each step. `command` is `shell_command`.
+    """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
 
     `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
     """

@@ -237,7 +237,7 @@ def test_log_and_trace_explain_a_failover_a_refusal_and_a_bug_without_values(
     files = "--log", str(tmp_path / "log"), "--trace", str(tmp_path / "trace")
     with_a_bug("-vv", *files, "--keep-going", "-s", ",".join(cluster.addresses), "db", script)
 
-    # As docs/reporting-a-fault.md says: the other lines of that file are messages, which quote statements.
+    # As docs/reference/reporting-a-fault.md says: the other lines of that file are messages, which quote statements.
     log = "\n".join(re.findall(r"(?m)^\S+ (?:debug|info): .*", (tmp_path / "log").read_text()))
     trace = (tmp_path / "trace").read_text()
     [report] = map(Path.read_text, bugs.iterdir())

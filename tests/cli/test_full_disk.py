@@ -1,4 +1,4 @@
-"""What docs/recovery.md says about a full disk, on nodes whose disk is full."""
+"""What docs/guides/recovery.md says about a full disk, on nodes whose disk is full."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The recipes of docs/reboots.md, from the page's own text. The nodes are real; systemctl, ssh and apt-get are not."""
+"""The recipes of docs/guides/reboots.md, from its text. The nodes are real; systemctl, ssh and apt-get are not."""
 
 import os
 import re
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 
 def recipes(heading):
-    section = (ROOT / "docs/reboots.md").read_text("utf-8").split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs/guides/reboots.md").read_text("utf-8").split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return re.findall(r"^```sh\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
 
 

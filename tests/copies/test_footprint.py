@@ -76,7 +76,7 @@ def actions_of(kind: int, body: bytes) -> Iterator[Action]:
             yield COPY
     if kind in (client.EXEC_SQL, client.QUERY_SQL):
         if server_version() == (1, 18, 2) and text_of(body[8:]) == "BEGIN IMMEDIATE; ROLLBACK":
-            return  # an exception that docs/footprint.md explains
+            return  # an exception that docs/reference/footprint.md explains
         for sql in map(str.strip, text_of(body[8:]).split(";")):
             if not HARMLESS.match(sql):
                 print(f"not known to be harmless: {sql[:80]}")
@@ -222,7 +222,7 @@ def test_a_configured_name_is_not_opened_on_trust_here(line: str, site: Site) ->
 
 def test_the_manual_and_the_help_show_what_is_declared() -> None:
     shown = {}
-    for line in (ROOT / "docs/footprint.md").read_text().splitlines():
+    for line in (ROOT / "docs/reference/footprint.md").read_text().splitlines():
         names, *cells = line.strip("|").split("|")
         if len(cells) == len(Action):
             actions = {action for action, cell in zip(Action, cells, strict=True) if cell.strip() == "yes"}

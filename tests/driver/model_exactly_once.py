@@ -1,4 +1,4 @@
-"""The protocol of docs/exactly-once-proof.md as a model, all of whose states can be visited.
+"""The protocol of docs/internals/exactly-once-proof.md as a model, all of whose states can be visited.
 
 Three nodes run Raft. A client runs one transaction, whose COMMIT may remain without an answer, and then finds out what
 became of it. Messages are delayed, lost, delivered after their sender has given up; nodes lose the leadership without

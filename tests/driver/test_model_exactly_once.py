@@ -1,4 +1,4 @@
-"""The model of docs/exactly-once-proof.md: no state contradicts what the client says, and simpler ways to ask do."""
+"""The model of docs/internals/exactly-once-proof.md: no state contradicts the client, and simpler ways to ask do."""
 
 from __future__ import annotations
 

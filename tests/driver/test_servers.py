@@ -62,7 +62,7 @@ def test_the_kinds_cover_all_releases_and_every_difference_concerns_one() -> Non
 
 
 def test_the_manual_has_the_same_releases() -> None:
-    overview, _, _ = (ROOT / "docs/servers.md").read_text("utf-8").partition("\n## ")
+    overview, _, _ = (ROOT / "docs/internals/servers.md").read_text("utf-8").partition("\n## ")
     rows = [line.split(" | ") for line in overview.splitlines()]
     cells = [(row[0].strip("| "), row[1].strip("| ")) for row in rows if len(row) > 1]
     assert {product: release.split()[0] for product, release in cells if product in PRODUCTS} == PRODUCTS

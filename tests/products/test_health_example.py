@@ -7,7 +7,7 @@ from tests.cli.program import within
 from tests.config.machines import MICROK8S, cluster_yaml, write
 from tests.conftest import LATENCY_MS, running_sandbox
 
-PAGE = Path(__file__).parents[2] / "docs" / "applications.md"
+PAGE = Path(__file__).parents[2] / "docs/guides/applications.md"
 COMMAND = "$ sudo dqshell -C microk8s health\n"
 
 

@@ -179,7 +179,7 @@ class AllOrNothing(RuleBasedStateMachine):
         return None
 
     def _begin_implicitly(self, sql: str) -> None:
-        """Begin a transaction where docs/library.md says that the library does."""
+        """Begin a transaction where docs/reference/library.md says that the library does."""
         self._note_end()
         verb = sql.split(maxsplit=1)[0]
         if self.begin == "sqlite3":

@@ -22,7 +22,7 @@ class ClusterLost(Exception):
 
 
 class Deadlock(ClusterLost):
-    """The second voter was never told that it is one (docs/recovery.md). `members`: addresses."""
+    """The second voter was never told that it is one (docs/guides/recovery.md). `members`: addresses."""
 
     def __init__(self, members: list[str]) -> None:
         super().__init__(f"one of two voters does not vote, among {members}")

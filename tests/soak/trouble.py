@@ -43,7 +43,7 @@ class Trouble:
             self._cause(kind, which, length)
 
     def recover(self, members: list[str]) -> None:
-        """End a deadlock of these members, as docs/recovery.md says."""
+        """End a deadlock of these members, as docs/guides/recovery.md says."""
         with self._lock:
             self.events["recover"] += 1
             for address in self._cluster.addresses:

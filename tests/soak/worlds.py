@@ -113,7 +113,7 @@ class RealWorld:
         time.sleep(0.5)
 
     def fail_over(self) -> None:
-        """The old leader is restarted, because some releases must not lead again after this (see docs/servers.md)."""
+        """The old leader is restarted: some releases must not lead again after this (docs/internals/servers.md)."""
         old = leader_of(self._cluster)
         transfer(self._cluster, old, old % 3 + 1)
         self._cluster.kill(old)

@@ -2,8 +2,8 @@
 
 A leader that was cut off or frozen does not notice for some seconds that another one leads, and keeps answering
 queries. Its answers look normal. So the voters must confirm that they follow it: either just before it runs a query, or
-afterwards (ReadCheck), if it can also tell that it has led the whole time. docs/stale-reads.md explains why this is
-sufficient.
+afterwards (ReadCheck), if it can also tell that it has led the whole time. docs/internals/stale-reads.md explains why
+this is sufficient.
 """
 
 from __future__ import annotations

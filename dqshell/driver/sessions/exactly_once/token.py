@@ -4,7 +4,8 @@ applied.
 Each session has a row in a small table, which holds the number of its last transaction. Each transaction that may write
 also writes its own number there. If its COMMIT has no answer, we *claim* the number with a separate write. Either the
 row already has the number: then the transaction was applied. Or the claim takes the number: then the transaction was
-not applied and never will be, however late its COMMIT arrives. docs/exactly-once-proof.md explains why that is certain.
+not applied and never will be, however late its COMMIT arrives. docs/internals/exactly-once-proof.md explains why that
+is certain.
 
 Every claim changes its row. So when it is answered, it has passed through the present leader and a majority; a node
 that has fallen behind cannot answer it. The result is final. If the answer to the claim is lost, it can be repeated.
