@@ -10,7 +10,6 @@ import json
 import os
 import subprocess
 from collections.abc import Callable
-from fcntl import LOCK_EX, LOCK_NB, flock
 from hashlib import sha256
 from time import gmtime, strftime
 
@@ -18,7 +17,8 @@ from ..cluster.status.events import LOST, ClusterEvent, Watch
 from ..cluster.status.node import View
 from ..errors import Refused, reason_of
 from ..render.values import sanitize
-from ..system import directories
+from ..system import directories, state_file
+from ..system.atomic_file import try_to_lock
 
 _MOST_RUNNING = 20  # commands that run at the same time; the others wait for their turn
 
@@ -40,7 +40,7 @@ class OnEvent:
         self._watch = Watch()
         self._waiting: list[dict[str, str]] = []  # the variables of events whose command has not started
         self._running: list[tuple[subprocess.Popen[bytes], str]] = []  # each with the text of its event
-        self._state_file = -1  # a descriptor, unless the file cannot be opened
+        self._descriptor = -1  # of the state file, unless it cannot be opened
         # Each pair of cluster and command has its own file, so that two watches do not take events from each other.
         name = sha256(f"{cluster}\n{command}".encode("utf-8", "surrogateescape")).hexdigest()[:16]
         self._open(os.path.join(directories.state(), "events", name))
@@ -51,8 +51,8 @@ class OnEvent:
     def __exit__(self, *_: object) -> None:
         # These events are recorded as seen, so no later watch would run their commands.
         self._start(most=len(self._waiting) + len(self._running))
-        if self._state_file >= 0:
-            os.close(self._state_file)
+        if self._descriptor >= 0:
+            os.close(self._descriptor)
 
     def see(self, view: View, now: float) -> None:
         """Start the command for each event since the last view. Never waits for one.
@@ -93,28 +93,28 @@ class OnEvent:
         """Continue where the last watch has ended."""
         try:
             os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
-            self._state_file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             self._notice(f"after a restart, events may be repeated: cannot write {path}: {reason_of(error)}")
             return
+        if not try_to_lock(self._descriptor):
+            os.close(self._descriptor)
+            raise Refused("another dqshell runs this command for the events of this cluster")
         try:
-            flock(self._state_file, LOCK_EX | LOCK_NB)
-        except OSError:
-            os.close(self._state_file)
-            raise Refused("another dqshell runs this command for the events of this cluster") from None
-        try:
-            self._watch.restore(json.loads(os.pread(self._state_file, 1 << 20, 0) or b"{}"))
-        except (ValueError, TypeError, AttributeError, KeyError):
+            if os.fstat(self._descriptor).st_size:
+                state_file.load(path, self._watch.restore)
+        except (OSError, state_file.Damaged):
             self._notice(f"{path} is damaged, so events since the last watch are not known")
 
     def _save(self) -> None:
-        if self._state_file < 0:
+        """Write in place. The lock is on this very file, so `state_file.save` would lose it."""
+        if self._descriptor < 0:
             return
         data = json.dumps(self._watch.state()).encode()
         try:
-            length = os.fstat(self._state_file).st_size
-            os.pwrite(self._state_file, data.ljust(length), 0)  # one call, so that it is never half written
-            os.ftruncate(self._state_file, len(data))
+            length = os.fstat(self._descriptor).st_size
+            os.pwrite(self._descriptor, data.ljust(length), 0)  # one call, so that it is never half written
+            os.ftruncate(self._descriptor, len(data))
         except OSError as error:
             self._notice(f"after a restart, events may be repeated: {reason_of(error)}")
 

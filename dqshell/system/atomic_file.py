@@ -32,10 +32,10 @@ class AtomicFile:
 
     As a context manager, it removes the file unless it was published. It overwrites what a killed process has left, but
     does not disturb a running one. Raises Refused if `path` exists and must not be replaced, or if another process is
-    writing it, and Error if it cannot be written.
+    writing it, and Error if it cannot be written, or if it `needs_lock` on a file system that has no locks.
     """
 
-    def __init__(self, path: str, replace: bool = False) -> None:
+    def __init__(self, path: str, replace: bool = False, needs_lock: bool = True) -> None:
         self.path = path
         self._replace = replace
         self.partial = path + ".partial"
@@ -43,7 +43,7 @@ class AtomicFile:
         with ExitStack() as on_failure:
             with explained("write", self.partial):
                 self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_open_private))
-            if not self._lock():
+            if not self._lock(needs_lock):
                 raise Refused(f"{self.partial} is being written by another process", advice="Wait until it is done.")
             # Only with the lock is the file ours to empty or remove.
             on_failure.callback(os.unlink, self.partial)
@@ -55,10 +55,13 @@ class AtomicFile:
             os.fchmod(self.file.fileno(), 0o600)  # a file that was left behind may have another mode
             on_failure.pop_all()
 
-    def _lock(self) -> bool:
+    def _lock(self, needs_lock: bool) -> bool:
         """Lock the file. Returns False if another process holds it, or has just published it."""
         with explained("lock", self.partial), suppress(BlockingIOError, FileNotFoundError):
-            lock(self.file.fileno())
+            if needs_lock:
+                lock(self.file.fileno())
+            elif not try_to_lock(self.file.fileno()):
+                return False
             return os.path.samestat(os.fstat(self.file.fileno()), os.stat(self.partial))
         return False
 
@@ -119,6 +122,15 @@ def _open_private(path: str, flags: int) -> int:
 def lock(descriptor: int) -> None:
     """Lock a file or directory until it is closed. Raises OSError; BlockingIOError if another process holds it."""
     fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def try_to_lock(descriptor: int) -> bool:
+    """The same, if the file system has locks. Returns False only if another process holds the lock."""
+    try:
+        lock(descriptor)
+    except OSError as error:
+        return not isinstance(error, BlockingIOError)
+    return True
 
 
 def sync_directory(path: str) -> None:

@@ -8,19 +8,17 @@ before it had restarted.
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from math import isfinite
 from time import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ...driver import ROLE_NAMES, VOTER
 from ...errors import ConfigurationError, Error
-from ...system import directories, small_files
-from ...system.atomic_file import AtomicFile, explained, lock
-from ...system.interrupts import sleep
+from ...system import directories, state_file
 from ..status.quorum import Member
 
 if TYPE_CHECKING:
@@ -81,11 +79,7 @@ class DrainRecord:
             "when": self.when,
         }
         try:
-            with explained("write", str(self.path)):
-                self.path.parent.mkdir(parents=True, exist_ok=True)
-            with AtomicFile(str(self.path), replace=True) as atomic:
-                atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
-                atomic.publish()
+            state_file.save(self.path, facts)
         except Error as error:
             raise ConfigurationError(f"{error}; undrain needs this file to reverse the drain") from None
 
@@ -182,36 +176,28 @@ def one_at_a_time() -> Iterator[None]:
     with ExitStack() as stack:
         with suppress(OSError):
             _directory().mkdir(parents=True, exist_ok=True)
-            descriptor = os.open(_directory(), os.O_RDONLY)
-            stack.callback(os.close, descriptor)
-            while True:
-                try:
-                    lock(descriptor)
-                    break
-                except BlockingIOError:
-                    sleep(0.05)
+            stack.enter_context(state_file.locked(_directory(), wait=True))
         yield
 
 
 def _records_of(node: Member) -> list[DrainRecord]:
     """The undamaged records of the node with this id and address."""
-    records = map(_read, _directory().glob(f"{node.id:x}-*.json"))
-    return [record for record in records if record is not None and record.members.get(node.id) == node.address]
+    records = []
+    for path in _directory().glob(f"{node.id:x}-*.json"):
+        with suppress(OSError, state_file.Damaged):
+            records.append(state_file.load(path, partial(_parse, path)))
+    return [record for record in records if record.members.get(node.id) == node.address]
 
 
-def _read(path: Path) -> DrainRecord | None:
-    try:
-        facts = json.loads(small_files.read(path))
-        members = {int(id): str(address) for id, address in facts["members"].items()}
-        roles = {int(id): (int(before), int(after)) for id, (before, after) in facts["roles"].items()}
-        weight = int(facts["weight"])
-        when = float(facts["when"])
-        have_names = all(0 <= role < len(ROLE_NAMES) for both in roles.values() for role in both)
-        if have_names and 0 <= weight < 1 << 64 and isfinite(when):
-            return DrainRecord(path, int(facts["id"]), members, roles, weight, when)
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
-        pass
-    return None  # somebody or the disk has damaged it
+def _parse(path: Path, facts: Any) -> DrainRecord:
+    members = {int(id): str(address) for id, address in facts["members"].items()}
+    roles = {int(id): (int(before), int(after)) for id, (before, after) in facts["roles"].items()}
+    weight = int(facts["weight"])
+    when = float(facts["when"])
+    have_names = all(0 <= role < len(ROLE_NAMES) for both in roles.values() for role in both)
+    if not (have_names and 0 <= weight < 1 << 64 and isfinite(when)):
+        raise state_file.Damaged
+    return DrainRecord(path, int(facts["id"]), members, roles, weight, when)
 
 
 def _directory() -> Path:

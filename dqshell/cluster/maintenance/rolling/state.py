@@ -6,19 +6,19 @@ file is written before each step that must not be repeated unknowingly, and remo
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from enum import Enum
+from functools import partial
 from pathlib import Path
 from time import time
 from typing import Any
 
 from ....errors import ConfigurationError, Error, Refused, reason_of
-from ....system import directories, small_files
-from ....system.atomic_file import AtomicFile, explained, lock, sync_directory
+from ....system import directories, state_file
+from ....system.atomic_file import cannot, sync_directory
 from ....system.shell_command import shell_command
 from ...planning.drain_records import digest, is_same_cluster
 from ...status.quorum import Member
@@ -110,10 +110,7 @@ class RunState:
             "updated": self.updated,
         }
         try:
-            with AtomicFile(str(self.path), replace=True) as atomic:
-                with explained("write", str(self.path)):
-                    atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
-                atomic.publish(private=True)  # the command may contain a secret
+            state_file.save(self.path, facts, private=True)  # the command may contain a secret
         except Error as error:
             raise _cannot_keep(error) from None
 
@@ -156,42 +153,27 @@ def readable(members: Sequence[Member]) -> RunState | None:
 def only_run(members: Sequence[Member]) -> Iterator[None]:
     """Be the only rolling restart of this cluster on this machine. Raises Refused, ConfigurationError."""
     folder = _folder(members)
-    try:
-        with explained("write", str(folder)):
+    with ExitStack() as stack:
+        try:
             folder.mkdir(parents=True, exist_ok=True)
             sync_directory(str(folder.parent))
-            descriptor = os.open(folder, os.O_RDONLY)
-    except Error as error:
-        raise _cannot_keep(error) from None
-    try:
-        if not _try_to_lock(descriptor):
+            # On a file system without locks, the drain markers still keep two runs apart.
+            is_ours = stack.enter_context(state_file.locked(folder))
+        except OSError as error:
+            raise _cannot_keep(cannot("write", str(folder), error)) from None
+        if not is_ours:
             message = "not done: another rolling restart of this cluster is running on this machine"
             raise Refused(message, advice="Wait until it has ended.")
         yield
-    finally:
-        os.close(descriptor)
 
 
 def is_running(members: Sequence[Member]) -> bool:
     """Whether a rolling restart of this cluster runs on this machine now."""
     try:
-        descriptor = os.open(_folder(members), os.O_RDONLY)
+        with state_file.locked(_folder(members)) as is_ours:
+            return not is_ours
     except OSError:
         return False
-    try:
-        return not _try_to_lock(descriptor)
-    finally:
-        os.close(descriptor)
-
-
-def _try_to_lock(descriptor: int) -> bool:
-    try:
-        lock(descriptor)
-    except BlockingIOError:
-        return False
-    except OSError:
-        pass  # this file system has no locks; the drain markers still keep two runs apart
-    return True
 
 
 def _cannot_keep(error: Error) -> ConfigurationError:
@@ -214,29 +196,32 @@ def _folder(members: Sequence[Member]) -> Path:
 
 def _read(path: Path) -> RunState | None:
     try:
-        facts = json.loads(small_files.read(path))
-        if facts["version"] != _VERSION:
-            return None
-        return RunState(
-            path,
-            members={int(id): str(address) for id, address in facts["members"].items()},
-            named=list(map(str, facts["named"])),
-            command=facts.get("command"),  # earlier versions lack this key, and the next two
-            has_ready=bool(facts.get("has_ready")),
-            is_given_up=bool(facts.get("is_given_up")),
-            order=list(map(str, facts["order"])),
-            restarted=list(map(str, facts["restarted"])),
-            turn=_read_turn(facts["turn"]),
-            leader=str(facts["leader"]),
-            heard={leader: set(map(str, voters)) for leader, voters in facts["heard"].items()},
-            former_leaders=set(map(str, facts["former_leaders"])),
-            updated=float(int(facts["updated"])),  # int() refuses infinity and NaN
-        )
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+        return state_file.load(path, partial(_parse, path))
+    except (OSError, state_file.Damaged):
         return None
 
 
-def _read_turn(facts: Any) -> Turn | None:
+def _parse(path: Path, facts: Any) -> RunState:
+    if facts["version"] != _VERSION:
+        raise state_file.Damaged
+    return RunState(
+        path,
+        members={int(id): str(address) for id, address in facts["members"].items()},
+        named=list(map(str, facts["named"])),
+        command=facts.get("command"),  # earlier versions lack this key, and the next two
+        has_ready=bool(facts.get("has_ready")),
+        is_given_up=bool(facts.get("is_given_up")),
+        order=list(map(str, facts["order"])),
+        restarted=list(map(str, facts["restarted"])),
+        turn=_parse_turn(facts["turn"]),
+        leader=str(facts["leader"]),
+        heard={leader: set(map(str, voters)) for leader, voters in facts["heard"].items()},
+        former_leaders=set(map(str, facts["former_leaders"])),
+        updated=float(int(facts["updated"])),  # int() refuses infinity and NaN
+    )
+
+
+def _parse_turn(facts: Any) -> Turn | None:
     if facts is None:
         return None
     return Turn(

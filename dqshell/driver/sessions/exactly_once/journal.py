@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Mapping, Sequence
 from time import localtime, time
+from typing import Any
 
-from ....errors import ConfigurationError, reason_of
-from ....system import small_files
+from ....errors import ConfigurationError, Error, reason_of
+from ....system import small_files, state_file
 from ....system.shell_command import shell_command
 from .token import CommitToken
 
@@ -58,7 +58,6 @@ class Journal:
 
     def add(self, doubt: Doubt) -> None:
         """Store a doubt. Returns when it is on disk. Raises ConfigurationError."""
-        path = self._path(doubt)
         entry = {
             "session": doubt.token.session,
             "number": doubt.token.number,
@@ -70,16 +69,9 @@ class Journal:
             "way": self._way,
         }
         try:
-            os.makedirs(self.directory, mode=0o700, exist_ok=True)
-            # The file gets its name only when it is complete, so a crash cannot leave half of a record.
-            descriptor = os.open(f"{path}.new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-            with open(descriptor, "w", encoding="utf-8", errors="surrogateescape") as file:
-                json.dump(entry, file, indent=1)
-                file.flush()
-                os.fsync(descriptor)
-            os.replace(f"{path}.new", path)
-        except OSError as error:
-            raise ConfigurationError(f"cannot write {path}: {reason_of(error)}") from None
+            state_file.save(self._path(doubt), entry, private=True)
+        except Error as error:
+            raise ConfigurationError(error.message) from None
 
     def remove(self, doubt: Doubt) -> None:
         """Delete a settled doubt. Idempotent."""
@@ -120,27 +112,12 @@ class Journal:
 def _read(path: str) -> list[Doubt]:
     """Read one file. Returns an empty list if somebody else has just settled it."""
     try:
-        entry = json.loads(small_files.read(path, small_files.QUOTES_SQL).decode("utf-8", "surrogateescape"))
-        session = entry["session"]
-        int(session, 16)  # checks it, because it becomes part of SQL
-        happened_at = float(entry["at"])
-        localtime(happened_at)  # checks it, because it will be shown
-        return [
-            Doubt(
-                CommitToken(session, int(entry["number"])),
-                str(entry["statement"]),
-                str(entry["database"]),
-                [str(address) for address in entry["addresses"]],
-                [(int(id), str(address)) for id, address in entry["members"]],
-                happened_at,
-                {str(key): str(value) for key, value in entry.get("way", {}).items()},
-            )
-        ]
+        return [state_file.load(path, _parse, small_files.QUOTES_SQL, errors="surrogateescape")]
     except FileNotFoundError:
         return []
     except OSError as error:
         problem, advice = reason_of(error), f"Run `{shell_command('dqshell', 'settle')}` as a user who may read it."
-    except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+    except state_file.Damaged:
         problem = "it is not a record of a transaction in doubt, or it is damaged"
         advice = (
             "It is named after the session and the transaction's number: where "
@@ -148,3 +125,19 @@ def _read(path: str) -> list[Doubt]:
             "Remove the file when you know."
         )
     raise ConfigurationError(f"cannot read {path}: {problem}", advice=advice)
+
+
+def _parse(entry: Any) -> Doubt:
+    session = entry["session"]
+    int(session, 16)  # checks it, because it becomes part of SQL
+    happened_at = float(entry["at"])
+    localtime(happened_at)  # checks it, because it will be shown
+    return Doubt(
+        CommitToken(session, int(entry["number"])),
+        str(entry["statement"]),
+        str(entry["database"]),
+        [str(address) for address in entry["addresses"]],
+        [(int(id), str(address)) for id, address in entry["members"]],
+        happened_at,
+        {str(key): str(value) for key, value in entry.get("way", {}).items()},
+    )
