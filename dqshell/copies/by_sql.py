@@ -12,7 +12,7 @@ from contextlib import closing, contextmanager
 from typing import Any, BinaryIO
 
 from ..driver import Connection
-from ..driver.quirks.shrinking import when_unlocked
+from ..driver.quirks.write_lock import when_unlocked
 from ..errors import Error, ProgrammingError
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table

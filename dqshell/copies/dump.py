@@ -29,7 +29,8 @@ from ..driver.node.crashes import may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
-from ..driver.quirks.shrinking import CHECKPOINT, Shape, when_unlocked
+from ..driver.quirks.shrinking import CHECKPOINT, Shape
+from ..driver.quirks.write_lock import when_unlocked
 from ..driver.routing.cluster_cache import Databases
 from ..driver.routing.databases import apply_log, found_by, may_confuse
 from ..driver.routing.stale_reads import Voters

@@ -8,16 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from time import monotonic
 
 from ..driver import Connection
-from ..driver.quirks.shrinking import when_unlocked
+from ..driver.quirks.write_lock import take_write_lock, when_unlocked
 from ..errors import Busy, DatabaseError, Error
 from ..sqltext.subquery import Subquery
-from ..system.interrupts import sleep
 
 _LOCK_WAIT = 30.0  # seconds
-_PAUSE = 0.002  # seconds; busy writers release the lock only for moments
 _NO_FILE = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
 
 
@@ -27,8 +24,10 @@ def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
     # Never in memory, because a node's allocator keeps what is freed.
     when_unlocked(leader, partial(leader.exec, "PRAGMA temp_store=FILE"))
     try:
-        # Only the first statement of a request gets Busy. A later one would wait for another writer forever.
-        _run_in_turn(leader, ";\n".join(["BEGIN IMMEDIATE", *map(_statement_to_store, tables, queries), "COMMIT"]))
+        take_write_lock(leader, _LOCK_WAIT, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
+    except Busy as error:
+        advice = f"Others have kept the write lock for {_LOCK_WAIT:g} s, and nothing was read. Run it again."
+        raise error.amended(advice=advice, statement=None) from None
     except DatabaseError as error:
         if (error.code or 0) & 0xFF not in _NO_FILE:
             raise
@@ -43,16 +42,3 @@ def _statement_to_store(table: str, query: Subquery) -> str:
     """Columns of expressions have no type, so all values stay as they are."""
     selected = ", ".join(f"+{name} AS {name}" for name in query.columns)
     return f"CREATE TABLE {table} AS {query.select(selected)}"
-
-
-def _run_in_turn(leader: Connection, script: str) -> None:
-    end = monotonic() + _LOCK_WAIT
-    while True:
-        try:
-            leader.exec(script)
-            return
-        except Busy as error:
-            if monotonic() > end:
-                advice = f"Others have kept the write lock for {_LOCK_WAIT:g} s, and nothing was read. Run it again."
-                raise error.amended(advice=advice, statement=None) from None
-        sleep(_PAUSE)

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from ..driver import Connection
-from ..driver.quirks.shrinking import when_unlocked
+from ..driver.quirks.write_lock import when_unlocked
 from ..errors import Error, ProgrammingError
 from ..sqltext.definition import Definition
 from ..sqltext.quoting import fold, folded_name

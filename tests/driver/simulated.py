@@ -75,7 +75,7 @@ _TIMED = (
     *("driver.node.cut_results", "driver.node.exchange", "driver.node.silence", "driver.routing.link"),
     *("driver.routing.reply", "driver.sessions.outcome", "driver.sessions.state", "driver.sessions.transaction"),
     *("driver.sessions.exactly_once.in_doubt", "driver.sessions.sending", "driver.bulk.insert"),
-    *("cluster.leadership.leadership_round", "cluster.leadership.transfer_guards"),
+    *("cluster.leadership.leadership_round", "system.deadline"),
     *("cluster.readiness.write_probe", "cluster.status.probe"),
 )
 

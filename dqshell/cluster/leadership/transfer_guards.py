@@ -4,21 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from time import monotonic
 
 from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, set_mark
 from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
+from ...driver.quirks.write_lock import take_write_lock
 from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
-from ...system.interrupts import sleep
 from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
 from ..status.node import View
 
 _CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
 _WRITERS = 5.0  # seconds for running write transactions to end
-_RETRY = 0.001  # seconds between two attempts to get the write lock; a busy database is free only for moments
 
 
 def release_of(address: str, network: Network) -> Releases | None:
@@ -58,23 +56,20 @@ def between_writes(leader: str, database: str, network: Network, listener: Liste
                 connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
                 keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
                 connection.open(database)
-                if not _take_write_lock(connection, _WRITERS):
+                if not _gets_write_lock(connection, _WRITERS):
                     listener.notice(f"a write transaction in {database!r} has not ended within {_WRITERS:g} s")
                 elif keeps_transactions:
                     connection.exec("ROLLBACK")  # or our own transaction would stay open on that node
         yield
 
 
-def _take_write_lock(connection: Connection, seconds: float) -> bool:
+def _gets_write_lock(connection: Connection, seconds: float) -> bool:
     """Returns False if others have held it all the time. Raises DatabaseError."""
-    end = monotonic() + seconds
-    while monotonic() < end:
-        try:
-            connection.exec("BEGIN IMMEDIATE")
-            return True
-        except Busy:
-            sleep(_RETRY)
-    return False
+    try:
+        take_write_lock(connection, seconds)
+    except Busy:
+        return False
+    return True
 
 
 def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: Listener) -> bool:
@@ -115,7 +110,7 @@ def _stays_locked(leader: str, database: str, network: Network) -> bool:
     """Raises DatabaseError."""
     with network.connect(leader) as connection:
         connection.open(database)
-        if not _take_write_lock(connection, network.timeout):
+        if not _gets_write_lock(connection, network.timeout):
             return True
         connection.exec("ROLLBACK")
         return False

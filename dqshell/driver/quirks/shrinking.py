@@ -16,23 +16,18 @@ From 8,200 pages on, no reader can have held it up: with such a WAL, the node wo
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from time import monotonic
-from typing import NamedTuple, TypeVar
+from collections.abc import Sequence
+from typing import NamedTuple
 
-from ...errors import Busy
-from ...system.interrupts import sleep
 from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ..node.connection import Connection
+from .write_lock import when_unlocked
 
 _log = Logger(__name__)
 
-_T = TypeVar("_T")
-
 CHECKPOINT = 1000  # pages
 _LARGEST_WAL = 8200  # pages
-_PAUSE = 0.02  # seconds
 _LEAP = 1 << 20  # versions of the schema; far more than statements bring about
 _MOST_LEAPS = 2047  # the version has 31 bits
 
@@ -46,18 +41,6 @@ SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_versi
     (SELECT count(*) FROM sqlite_master WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*')
     FROM pragma_page_count, pragma_page_size, pragma_auto_vacuum, pragma_schema_version, pragma_user_version,
     pragma_application_id"""
-
-
-def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
-    """Repeat a request while it raises Busy. During a VACUUM, a leader refuses even readers, and BEGIN and ROLLBACK."""
-    end = monotonic() + leader.timeout
-    while True:
-        try:
-            return request()
-        except Busy:
-            if leader.closed or monotonic() > end:
-                raise
-        sleep(_PAUSE)
 
 
 def next_unvacuumed_version(row: Sequence[object]) -> int:

@@ -22,7 +22,6 @@ from ..node.connection import Connection
 from ..node.crashes import may_ask_another, suspected
 from ..quirks.refusals import SEVERAL_DATABASES
 from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, MIXES_DATABASES, Releases, identify
-from ..quirks.shrinking import Shape
 from .cluster_cache import Databases
 from .network import Listener, Network
 
@@ -60,11 +59,17 @@ def look_up(
     return name
 
 
+def _is_blank(connection: Connection) -> bool:
+    from ..quirks.shrinking import Shape  # most runs open a database that is known
+
+    return Shape.of(connection).is_blank
+
+
 def _has_content(database: str, leader: str, network: Network, known: Databases, listener: Listener) -> bool:
     """Open the database, and warn once if that may have harmed the leader."""
     with closing(network.connect(leader)) as connection:
         connection.open(database)
-        if not Shape.of(connection).is_blank:
+        if not _is_blank(connection):
             return True
         if database not in known.empty and identify(connection).may(MIXES_DATABASES):
             listener.warning(
@@ -129,7 +134,7 @@ def found_by(database: str, address: str, network: Network, leads: bool = False)
                 return ""
             connection.timeout = network.timeout
             connection.open(database)
-            if Shape.of(connection).is_blank:  # nothing was ever written to it, so it counts as missing
+            if _is_blank(connection):  # nothing was ever written to it, so it counts as missing
                 return ""
             return database
         except ConnectionLost as error:

@@ -1,0 +1,44 @@
+"""Wait for another writer on one connection. A server does not wait for us: it answers Busy at once.
+
+A session has its own rules for that, because it also follows the leader (see sessions/outcome.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TypeVar
+
+from ...errors import Busy
+from ...system.deadline import Deadline
+from ..node.connection import Connection
+
+_T = TypeVar("_T")
+
+_PAUSE = 0.02  # seconds between two attempts
+_SHORT_PAUSE = 0.001  # the same among writers, because a busy database is free only for moments
+
+
+def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
+    """Repeat a request while it raises Busy. During a VACUUM, a leader refuses even readers, and BEGIN and ROLLBACK."""
+    return _repeat(leader, request, leader.timeout, _PAUSE)
+
+
+def take_write_lock(leader: Connection, seconds: float, then: Sequence[str] = ()) -> None:
+    """Begin a write transaction, and `then` run these statements in the same request.
+
+    Raises DatabaseError; Busy if others have held the lock for all these `seconds`.
+    """
+    # Only the first statement of a request gets Busy. A later one would wait for another writer forever.
+    script = ";\n".join(["BEGIN IMMEDIATE", *then])
+    _repeat(leader, partial(leader.exec, script), seconds, _SHORT_PAUSE)
+
+
+def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause: float) -> _T:
+    deadline = Deadline(seconds)
+    while True:
+        try:
+            return request()
+        except Busy:
+            if leader.closed or not deadline.pause(pause):
+                raise
