@@ -1,10 +1,11 @@
-"""Put numbers, sizes and lists into words, in the same way in every message."""
+"""Put numbers, sizes, durations and lists into words, in the same way in every message."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 _SIZE_UNITS = (("GB", 1000**3), ("MB", 1000**2), ("KB", 1000))
+_TIME_UNITS = (("day", 86400), ("hour", 3600), ("minute", 60))
 
 
 def plural(number: int, one: str, several: str = "") -> str:
@@ -34,6 +35,21 @@ def readable_size(size: float) -> str:
         if size >= factor:
             return f"{size / factor:.1f} {unit}"
     return counted(round(size), "byte")
+
+
+def duration(seconds: float) -> str:
+    """Seconds in the largest unit of which they are at least two, rounded down: "90 seconds", "4 minutes"."""
+    for unit, length in _TIME_UNITS:
+        if seconds >= 2 * length:
+            return counted(int(seconds // length), unit)
+    return counted(int(max(seconds, 0)), "second")
+
+
+def ago(seconds: float) -> str:
+    """A time in the past, to the minute at best: "12 minutes ago"."""
+    if seconds < 120:
+        return "a moment ago"
+    return f"{duration(seconds)} ago"
 
 
 def joined(*clauses: str) -> str:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from ..past.reach import duration, reach_of, shown_time
+from ..past.reach import reach_of, shown_time
 from ..storage.damage import entries
 from ..storage.files import Folder
 from ..system.log import Logger
+from ..wording import duration
 from .store import Store
 from .survey import survey
 

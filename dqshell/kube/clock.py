@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ..wording import counted
 from .kine import Kine
 from .resources import LEASES
 from .values import dig, peek, seconds
@@ -20,14 +19,6 @@ class Tick:
 
     revision: int
     time: float
-
-
-def duration(span: float) -> str:
-    """Seconds in the largest unit of which they are at least two, rounded down: "90 seconds", "4 minutes"."""
-    for unit, size in (("day", 86400), ("hour", 3600), ("minute", 60)):
-        if span >= 2 * size:
-            return counted(int(span // size), unit)
-    return counted(int(span), "second")
 
 
 def renewal(name: str, value: bytes, old_value: bytes) -> float | None:

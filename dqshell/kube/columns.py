@@ -9,7 +9,7 @@ from .values import Encrypted, dig, is_being_deleted, records
 _UNITS = (("y", 365 * 86400), ("d", 86400), ("h", 3600), ("m", 60))
 
 
-def duration(seconds: float) -> str:
+def kubectl_age(seconds: float) -> str:
     """A time span as kubectl shows ages: "45s", "17m", "3d"."""
     for unit, length in _UNITS:
         if seconds >= 2 * length:

@@ -17,8 +17,8 @@ from typing import Any
 
 from ..products import Product
 from ..products.kubernetes import Kubernetes
-from ..wording import listed
-from .clock import REACH, duration
+from ..wording import duration, listed
+from .clock import REACH
 from .kine import END, Kine, Row
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split

@@ -9,10 +9,9 @@ from ..datadir.packed import LAST, PackedFolder
 from ..storage.chain import chain
 from ..storage.files import Folder
 from ..storage.names import complete_snapshots, open_segments
-from ..wording import plural
+from ..wording import duration
 
 _OPEN_SEGMENTS = 3  # of a node; some are only allocated, so the last entry need not be in the last file
-_UNITS = (86400, "day"), (3600, "hour"), (60, "minute"), (1, "second")
 
 
 @dataclass(frozen=True)
@@ -73,10 +72,3 @@ def _first_time(files: Folder, name: str) -> float:
 
 def shown_time(when: float) -> str:
     return strftime("%Y-%m-%d %H:%M:%S", localtime(when))
-
-
-def duration(seconds: float) -> str:
-    """Put a duration into words, rounded down, in the largest unit of which it has at least two."""
-    size, unit = next(((size, unit) for size, unit in _UNITS if seconds >= 2 * size), _UNITS[-1])
-    count = int(max(seconds, 0) // size)
-    return f"{count} {plural(count, unit)}"

@@ -13,12 +13,13 @@ from time import time
 
 from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
 from ...system.log import Logger
+from ...wording import ago
 from ..membership.administrator import Administrator, still_present
 from ..planning import drain_records
 from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
-from ..status.drain_marker import DrainMarker, ago
+from ..status.drain_marker import DrainMarker
 from ..status.quorum import Member, Standing
 
 _log = Logger(__name__)

@@ -22,7 +22,7 @@ from time import time
 
 from ...driver import Connection
 from ...driver.node.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight
-from ...wording import counted
+from ...wording import ago
 
 _MORE = "*"  # stands for the part of a name that does not fit
 _LETTERS = f" {ascii_lowercase}{_MORE}"
@@ -104,14 +104,6 @@ def this_user() -> str:
     if name and letters == name and len(name) <= _NAME_LENGTH:
         return name
     return letters[: _NAME_LENGTH - 1] + _MORE
-
-
-def ago(seconds: float) -> str:
-    """A time in the past, roughly: "12 minutes ago"."""
-    for unit, length in ("day", 86400), ("hour", 3600), ("minute", 60):
-        if seconds >= 2 * length:
-            return f"{counted(int(seconds // length), unit)} ago"
-    return "a moment ago"
 
 
 def _this_minute() -> int:

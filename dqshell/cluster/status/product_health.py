@@ -193,7 +193,7 @@ def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
 
 def _count_as_offline(members: Sequence[Listed], product: Product) -> str:
     names = listed([_named(member) for member in members], _MOST_NAMED)
-    return f"{product.title} counts {names} as offline: no heartbeat for {_duration(_latest_heartbeat(members).age)}"
+    return f"{product.title} counts {names} as offline: no heartbeat for {_rounded(_latest_heartbeat(members).age)}"
 
 
 def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) -> str:
@@ -213,7 +213,7 @@ def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) 
     direction = "behind" if offset > 0 else "ahead of"
     return (
         f"{they_answer}, so a wrong clock is a likely cause: the clock of the leader {view.leader.address} is "
-        f"{_duration(abs(offset))} {direction} that of this machine"
+        f"{_rounded(abs(offset))} {direction} that of this machine"
     )
 
 
@@ -238,7 +238,8 @@ def _about_silent_leader(leader: Listed, product: Product, view: View) -> str:
     )
 
 
-def _duration(seconds: float) -> str:
+def _rounded(seconds: float) -> str:
+    """Unlike `wording.duration`, this rounds to the nearest: a clock that is 299 s behind is 5 minutes behind."""
     if seconds < 120:
         return f"{seconds:.0f} s"
     return counted(round(seconds / 60), "minute")

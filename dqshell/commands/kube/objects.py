@@ -12,7 +12,7 @@ import click
 from ...errors import DataError, Error, ExitCode, InterfaceError
 from ...kube import printing
 from ...kube.catalog import ObjectCatalog, Stored, hide_secrets
-from ...kube.columns import duration, status
+from ...kube.columns import kubectl_age, status
 from ...kube.protobuf import Object
 from ...kube.resources import Resource, split
 from ...kube.values import Encrypted, dig, seconds
@@ -226,5 +226,5 @@ class _ObjectDisplay:
 def _age(created: str | None) -> str:
     created_at = seconds(created)
     if created_at:
-        return duration(time() - created_at)
+        return kubectl_age(time() - created_at)
     return ""

@@ -20,10 +20,9 @@ from time import time
 from ....driver import Listener
 from ....errors import Refused
 from ....system.shell_command import shell_command
-from ....wording import listed
+from ....wording import ago, listed
 from ...planning import drain_records
 from ...planning.plan import Members
-from ...status.drain_marker import ago
 from ...status.quorum import Member
 from . import state as states
 from .command import running_pid
