@@ -17,6 +17,7 @@ from time import time
 from typing import TYPE_CHECKING, Any
 
 from ...driver import ROLE_NAMES, VOTER
+from ...driver.routing.cluster_identity import half_remain
 from ...errors import ConfigurationError, Error
 from ...system import directories, state_file
 from ..status.quorum import Member
@@ -114,8 +115,7 @@ def digest(addresses: Mapping[int, str]) -> str:
 
 def is_same_cluster(recorded: Mapping[int, str], members: Iterable[Member]) -> bool:
     """Whether at least half of the recorded members, by id, are still members."""
-    now = {(member.id, member.address) for member in members}
-    return 2 * len(now & recorded.items()) >= len(recorded)
+    return half_remain(recorded.items(), {(member.id, member.address) for member in members})
 
 
 def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:

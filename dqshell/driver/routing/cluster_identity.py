@@ -2,21 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from ...wire.messages import ServerInfo
 
 
+def keys(members: Iterable[ServerInfo]) -> set[tuple[int, str]]:
+    """What identifies each member: its id and its address."""
+    return {(member.id, member.address) for member in members}
+
+
 def shared(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> set[tuple[int, str]]:
-    """The members that are in both lists, with the same id and address."""
-    return {(member.id, member.address) for member in before} & {(member.id, member.address) for member in now}
+    """The members that are in both lists."""
+    return keys(before) & keys(now)
+
+
+def half_remain(before: Collection[tuple[int, str]], now: set[tuple[int, str]]) -> bool:
+    """Whether at least half of the members, given by their `keys`, are still there. If not, it is another cluster."""
+    return 2 * len(now.intersection(before)) >= len(before)
 
 
 def is_same(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> bool:
     """Whether half of the members are still there, among them the named servers."""
-    kept = shared(before, now)
-    named = {(member.id, member.address) for member in before if member.address in servers}
-    return 2 * len(kept) >= len(before) and named <= kept
+    named = keys(member for member in before if member.address in servers)
+    return half_remain(keys(before), keys(now)) and named <= keys(now)
 
 
 def another_cluster(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> str:

@@ -34,7 +34,7 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
 from ..quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify
-from .cluster_identity import another_cluster, shared
+from .cluster_identity import another_cluster, half_remain, keys, shared
 from .leader import Search, search_with_others
 from .network import Limits, Listener, Network
 from .stale_reads import Vote, Voters
@@ -306,7 +306,7 @@ class Link:
 
         Returns a notice about that, or "". Raises Refused if another cluster is not allowed.
         """
-        if len(shared(self.members, members)) * 2 >= len(self.members):
+        if half_remain(keys(self.members), keys(members)):
             return ""
         _log.info("the leader belongs to another cluster: fewer than half of the members are the same")
         message = another_cluster(self.members, members)

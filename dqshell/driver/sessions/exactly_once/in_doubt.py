@@ -21,7 +21,7 @@ from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
 from ...node.advice import is_only_voter
 from ...node.connection import Connection
-from ...routing.cluster_identity import another_cluster, shared
+from ...routing.cluster_identity import another_cluster, half_remain, keys, shared
 from ...routing.link import Link
 from ...routing.network import Limits, Listener, Network
 from ...routing.reply import ReplyTimeout
@@ -188,7 +188,7 @@ def settle_later(doubt: Doubt, addresses: Sequence[str], limits: Limits, network
     link.may_open = may_open
     try:
         connection = link.get()
-        if len(shared(before, link.members)) * 2 < len(before):
+        if not half_remain(keys(before), keys(link.members)):
             link.check_strangers()  # a member that was recovered alone has the row, too
             if not _has_row(connection, doubt.token):
                 raise refusal(link.members)
