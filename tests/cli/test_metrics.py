@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
-PAGE = Path(__file__).parent.parent.parent / "docs/guides/monitoring.md"
+PAGE = Path(__file__).parent.parent.parent / "docs/reference/metrics.md"
 needs_promtool = pytest.mark.skipif(
     shutil.which("promtool") is None, reason="there is no promtool (Debian: prometheus)"
 )
