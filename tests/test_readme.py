@@ -33,6 +33,7 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
+MANUAL = sorted((ROOT / "docs").rglob("*.md"))
 _GUIDES = ("tutorial", "scripts", "operations", "recovery", "history", "archive", "monitoring")
 PAGES = ["README.md", *(f"docs/guides/{guide}.md" for guide in _GUIDES), "docs/reference/formats.md"]
 COLUMNS = {"README.md": 80, "docs/guides/tutorial.md": 100}  # as a newcomer has it; the other pages do not break lines
@@ -193,13 +194,18 @@ def headings(page: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
-@pytest.mark.parametrize("page", [README, *sorted((ROOT / "docs").rglob("*.md"))], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [README, ROOT / "CHANGELOG.md", *MANUAL], ids=lambda page: page.name)
 def test_links_between_the_pages_lead_somewhere(page: Path) -> None:
     for link in re.findall(r"\]\((?!https?:)([^)]+)\)", page.read_text("utf-8")):
         file, _, heading = link.partition("#")
         target = page.parent / file if file else page
         assert target.is_file(), link
         assert not heading or heading in headings(target), link
+
+
+def test_the_readme_lists_every_page() -> None:
+    contents = README.read_text("utf-8").partition("\n## Documentation\n")[2]
+    assert [page for page in MANUAL if f"]({page.relative_to(ROOT)})" not in contents] == []
 
 
 # The comparison itself.
