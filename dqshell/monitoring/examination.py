@@ -7,9 +7,11 @@ certificates on this machine, and looks into the directory of a local node that 
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 
 from .. import products
 from ..cluster.status import product_members
+from ..cluster.status.kept_connections import borrow
 from ..cluster.status.node import View
 from ..cluster.status.product_health import ProductFindings, judge
 from ..cluster.status.product_members import Membership
@@ -66,14 +68,12 @@ def _read_tables(
             found = look_up(database, leader.address, members, context.target.network, known, context.console)
             if found != database:
                 raise ConfigurationError(f"there is no database {database!r}")
-        with network.connect(leader.address, timeout) as connection:
-            try:
-                membership = product_members.read(connection, database, network.product)
-                content = _kubernetes_findings(connection, membership, network)
-                _add_unfinished_restore(content, connection, membership, database)
-                return membership, content
-            finally:
-                connection.close()  # it can open no other database
+        opening = partial(product_members.open_for_reading, database=database)
+        with borrow(network, leader.address, opening, timeout) as (connection, _):
+            membership = product_members.read(connection, database, network.product)
+            content = _kubernetes_findings(connection, membership, network)
+            _add_unfinished_restore(content, connection, membership, database)
+            return membership, content
     except Interrupted:
         raise
     except DatabaseError as error:

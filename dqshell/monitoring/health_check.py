@@ -14,7 +14,7 @@ from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.lookup import look_at_all
 from ..cluster.status.node import View
-from ..cluster.status.probe import Poller
+from ..cluster.status.observer import Observer
 from ..cluster.status.product_health import ProductFindings
 from ..cluster.status.product_members import add_states
 from ..cluster.status.quorum import DRAINED_WEIGHT
@@ -122,15 +122,15 @@ def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
 
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
     """
-    poller = Poller(target, console, with_releases=True)
-    view = poller.settled(look_at_all(console, target))
+    observer = Observer(target, console, with_releases=True)
+    view = observer.settled(look_at_all(console, target))
     while view.leader is None and (view.majority_answers or view.unreached_leader):
         reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
-        if not poller.keep_waiting(reason):
+        if not observer.countdown.keep_waiting(reason):
             break
-        view = poller.settled(poller.look())
+        view = observer.settled(observer.look())
     console.waiting("")
-    leaderless = poller.elapsed if view.leader is None else 0.0
+    leaderless = observer.countdown.elapsed if view.leader is None else 0.0
     return view, leaderless
 
 
@@ -143,7 +143,8 @@ def _prove(context: Context, view: View) -> Findings:
     if next_leaders:
         what_then = consequence(view.leader.address, target.network)
         console.confirm(f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}")
-    proof = check_all([view.leader.address, *next_leaders], target, console, policy)
+    with reusing_connections(target) as reusing:
+        proof = check_all([view.leader.address, *next_leaders], reusing, console, policy)
     if proof.has_moved:
         context.leadership_moved()
     return proof

@@ -8,9 +8,10 @@ import termios
 import tty
 from collections.abc import Callable, Sequence
 from select import POLLIN
-from time import monotonic, time
+from time import time
 
 from ..output.console import Console
+from ..system.deadline import Deadline
 from ..system.interrupts import wait
 
 _BARS = "▁▂▃▄▅▆▇█"
@@ -59,7 +60,7 @@ class Screen:
         self._give_back()
         signal.signal(signal.SIGTSTP, self._earlier_handler)
 
-    def show_until(self, end: float) -> bool:
+    def show_until(self, end: Deadline) -> bool:
         """Show the picture until this time. Returns whether the user wants to leave before. Raises Cancelled."""
         while True:
             lines = self._lines(*self._environment.size, time())
@@ -68,14 +69,14 @@ class Screen:
                 # Overwrite the old picture, and erase what is left of each line and of the screen.
                 text = "\x1b[H" + "\r\n".join(f"{line}\x1b[K" for line in lines) + "\x1b[J"
                 self._write(text.encode("utf-8", "replace"))
-            pause = min(max(end - monotonic(), 0.0), _MOMENT)
+            pause = min(end.left, _MOMENT)
             if wait(self._input, POLLIN, pause) and self._input is not None:
                 keys = os.read(self._input, 1024)
                 if b"q" in keys.lower():
                     return True
                 if not keys:  # the terminal is closed
                     self._input = None
-            if monotonic() >= end:
+            if end.has_passed:
                 return False
 
     def _take_over(self) -> None:

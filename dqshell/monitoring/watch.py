@@ -6,15 +6,18 @@ import json
 from collections import deque
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
+from math import inf
 from time import gmtime, localtime, monotonic, strftime, time
 from typing import TypeVar
 
 from ..cluster.status.events import ClusterEvent, Watch
 from ..cluster.status.health import Health
+from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import Node, View
-from ..cluster.status.probe import Watcher
+from ..cluster.status.observer import Observer
 from ..cluster.status.target import Target
 from ..output.console import Console, safe
+from ..system.deadline import Deadline
 from ..system.interrupts import wait
 from .on_event import OnEvent
 from .screen import Screen, sparkline
@@ -52,14 +55,15 @@ def watch(console: Console, target: Target, interval: float, command: str | None
         if command is not None:
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
-        watcher = stack.enter_context(Watcher(target, interval))
+        observer = Observer(stack.enter_context(reusing_connections(target, lifetime=inf)), console)
         picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
         screen = None
         if is_screen:
             screen = stack.enter_context(Screen(console, picture.lines))
         while True:
             begun = monotonic()
-            view = watcher.look()
+            next_look = Deadline(interval)
+            view = observer.glance(max(interval, 1.0))
             if on_event is not None:
                 on_event.see(view, begun)
             events = list(seen.see(view, begun))
@@ -67,11 +71,11 @@ def watch(console: Console, target: Target, interval: float, command: str | None
                 state = str(Health(view, {}, None, seen.leaderless(begun)))
                 picture.add(view, state, [*map(str, events), *notices], time())
                 notices.clear()
-                is_over = screen.show_until(begun + interval)
+                is_over = screen.show_until(next_look)
             else:
                 _show_as_lines(console, events)
                 # Whether the reader of our output has left, which a quiet cluster would never show.
-                is_over = wait(environment.stdout.fileno(), 0, max(begun + interval - monotonic(), 0.0))
+                is_over = wait(environment.stdout.fileno(), 0, next_look.left)
             if is_over:
                 return
 

@@ -14,7 +14,7 @@ from dqshell.cluster.membership.change import carry_out
 from dqshell.cluster.planning import plan as plans
 from dqshell.cluster.planning.plan import AssignStep, Plan, TransferStep
 from dqshell.cluster.status import survey as surveying
-from dqshell.cluster.status.probe import Poller
+from dqshell.cluster.status.countdown import Countdown
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.survey import survey, wait_until_followed
 from dqshell.cluster.status.target import Target
@@ -95,11 +95,11 @@ class Sabotage(Network):
         connection = super().connect(address, timeout)
         if timeout is None and self._happens is not None:
             happens, self._happens = self._happens, None
-            members = connection.cluster()
             if self._early:
                 happens()
             else:
-                connection.cluster = lambda: (happens(), members)[1]  # type: ignore[method-assign]
+                change = connection._change
+                connection._change = lambda *order: (happens(), change(*order))[1]  # type: ignore[method-assign]
         return connection
 
 
@@ -534,7 +534,7 @@ def test_an_interrupt_after_the_leader_took_the_order_leaves_the_outcome_unknown
     def interrupt(*_: object) -> bool:
         raise Cancelled("interrupted")
 
-    monkeypatch.setattr(Poller, "keep_waiting", interrupt)
+    monkeypatch.setattr(Countdown, "keep_waiting", interrupt)
     with pytest.raises(Abandoned) as caught:
         carry_out(spare_becomes(cluster, STANDBY), target_of(cluster), Notices())
     assert caught.value.exit_code is ExitCode.UNKNOWN

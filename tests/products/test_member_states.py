@@ -12,7 +12,7 @@ from dqshell.cluster.planning.choice import best_leader
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.status import product_members
 from dqshell.cluster.status.kept_connections import reusing_connections
-from dqshell.cluster.status.probe import Poller
+from dqshell.cluster.status.observer import Observer
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network
@@ -42,16 +42,16 @@ def lxd(cluster, database, monkeypatch):
     return tables
 
 
-def poller_for_lxd(addresses):
+def observer_for_lxd(addresses):
     network = Network()
     network.product = products.by_name("lxd")
-    return Poller(Target(addresses, network), Listener())
+    return Observer(Target(addresses, network), Listener())
 
 
 def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
     lxd.run("UPDATE nodes SET state = 2, failure_domain_id = 2 WHERE name = 'm1'")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(21)}, failure_domain_id = 1 WHERE name = 'm2'")
-    view = poller_for_lxd(lxd.addresses).look_with_leader()
+    view = observer_for_lxd(lxd.addresses).look_with_leader()
     assert [node.is_evacuated for node in view.nodes] == [True, False, False]
     assert [node.product_state.is_offline for node in view.nodes] == [False, True, False]
     assert [member.domain for member in view.members()] == [2, 1, 0]
@@ -60,7 +60,7 @@ def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
 def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
     for name in "m1", "m2", "m3":
         lxd.run("UPDATE nodes SET state = 2 * (name = ?)", name)
-        members = Policy().members(poller_for_lxd(lxd.addresses).look_with_leader())
+        members = Policy().members(observer_for_lxd(lxd.addresses).look_with_leader())
         evacuated = members[int(name[1]) - 1]
         assert evacuated.avoided == "is evacuated"
         assert evacuated.address not in [best_leader(members).address, *in_turn(members)]
@@ -113,33 +113,33 @@ def test_the_configured_threshold_decides_who_is_offline(lxd):
     lxd.run("INSERT INTO config VALUES ('cluster.offline_threshold', '120')")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(60)}")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(121)} WHERE name = 'm3'")
-    view = poller_for_lxd(lxd.addresses).look_with_leader()
+    view = observer_for_lxd(lxd.addresses).look_with_leader()
     assert [node.product_state.is_offline for node in view.nodes] == [False, False, True]
 
 
 def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_was_known(lxd, monkeypatch):
-    poller = poller_for_lxd(lxd.addresses)
-    poller.look_with_leader()
+    observer = observer_for_lxd(lxd.addresses)
+    observer.look_with_leader()
     lxd.run("UPDATE nodes SET state = 2")
-    assert not poller.look().nodes[0].is_evacuated
+    assert not observer.look().nodes[0].is_evacuated
     monkeypatch.setattr(product_members, "_RECENT", 0.0)
-    assert poller.look().nodes[0].is_evacuated
+    assert observer.look().nodes[0].is_evacuated
     lxd.run("DROP TABLE nodes")
-    assert poller.look().nodes[0].is_evacuated
+    assert observer.look().nodes[0].is_evacuated
 
 
 def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
     network = Network()
     network.product = products.by_name("lxd")
     with reusing_connections(Target(lxd.addresses, network)) as target:
-        view = Poller(target, Listener()).look_with_leader()
+        view = Observer(target, Listener()).look_with_leader()
         assert [len(product_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
 
 
 def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
     missing = f"no-{database}"
     monkeypatch.setattr(type(products.by_name("lxd")), "database", missing)
-    view = poller_for_lxd(cluster.addresses).look_with_leader()
+    view = observer_for_lxd(cluster.addresses).look_with_leader()
     assert [node.product_state for node in view.nodes] == [None] * 3
     assert not exists(missing, view.leader.address, view.leader.members, Network())
 

@@ -18,18 +18,21 @@ from ...errors import (
     Refused,
     TimedOut,
 )
-from ...system.interrupts import sleep
+from ...system.deadline import Deadline
 from ...system.log import Logger
 from ..planning.policy import Policy
 from ..status.findings import CHECK_THE_NETWORK, likely_causes
+from ..status.kept_connections import borrow, reusing_connections
 from ..status.node import Node, View
-from ..status.probe import Watcher, once_led
+from ..status.observer import Observer
+from ..status.probe import once_led
 from ..status.target import Target
 from .transfer_guards import between_writes, database_to_lock
 
 _log = Logger(__name__)
 
 _POLL = 0.002  # seconds between two questions to the same node
+_STEP = 1.0  # seconds for a node to answer one of them
 _SETTLED = 0.3  # seconds after which an unchanged answer is final
 _ELECTED = 3.0  # seconds in which the leadership may still move after a failed request
 _INFORMED = 2.0  # seconds for the new leader to learn the members
@@ -80,23 +83,24 @@ def hand_over(
     policy = policy or Policy()
     old, new = plan.leader.address, plan.next_leader.address
     database = database_to_lock(plan.view, target.network, policy)
-    with target.network.connect(old) as connection:
+    with reusing_connections(target) as reusing, ExitStack() as until_answered:
+        network = reusing.network
+        connection, members = until_answered.enter_context(borrow(network, old, Connection.cluster))
         is_lost_for_good = identify(connection).may(KEEPS_TRANSACTIONS)
-        _wait_until_informed(new, connection.cluster(), target)
-        with ExitStack() as write_lock:
-            write_lock.enter_context(between_writes(old, database, target.network, listener or Listener()))
-            begun = monotonic()
-            try:
-                refusal = _request(plan, connection, target.wait)
-                write_lock.close()
-                if is_lost_for_good and not isinstance(refusal, AdministrationFailed):
-                    policy.former_leaders.add(old)
-                gap = _wait_until_it_leads(plan, target, begun, refusal)
-            except Cancelled:
-                raise Abandoned(
-                    f"interrupted: {old} was asked to hand the leadership to {new}",
-                    advice="It may still do so: check the nodes.",
-                ) from None
+        _wait_until_informed(new, members, reusing)
+        until_answered.enter_context(between_writes(old, database, network, listener or Listener()))
+        deadline = Deadline(target.wait)
+        try:
+            refusal = _request(plan, connection, target.wait)
+            until_answered.close()
+            if is_lost_for_good and not isinstance(refusal, AdministrationFailed):
+                policy.former_leaders.add(old)
+            gap = _wait_until_it_leads(plan, reusing, deadline, refusal)
+        except Cancelled:
+            raise Abandoned(
+                f"interrupted: {old} was asked to hand the leadership to {new}",
+                advice="It may still do so: check the nodes.",
+            ) from None
     _log.info("%s leads after %.0f ms, and a majority of the voters confirms it", new, gap)
     return gap if refusal is None else None
 
@@ -124,43 +128,45 @@ def _wait_until_informed(address: str, members: list[ServerInfo], target: Target
     If it takes the leadership while it stores a change of them, it leads without that change, although the other nodes
     have it, permanently (libraft before 0.18, appendFollowerCb).
     """
-    wait = min(target.wait, _INFORMED)
-    end = monotonic() + wait
+    deadline = Deadline(min(target.wait, _INFORMED))
     try:
-        with target.network.connect(address, wait) as connection:
-            while connection.cluster() != members and monotonic() < end:
-                sleep(_POLL)
+        with borrow(target.network, address, Connection.cluster, deadline.seconds) as (connection, first_list):
+            listed = first_list
+            while listed != members and deadline.pause(_POLL):
+                listed = connection.cluster()
     except Error:
         pass  # the request itself will show any other problem
 
 
-def _wait_until_it_leads(plan: TransferPlan, target: Target, begun: float, refusal: OutcomeUnknown | None) -> float:
+def _wait_until_it_leads(
+    plan: TransferPlan, target: Target, deadline: Deadline, refusal: OutcomeUnknown | None
+) -> float:
     """Wait until a majority names the new leader. Returns the milliseconds until it led.
 
-    `refusal`: the old leader's error, if any. Even then, the leadership may move.
+    The `deadline` was set at the request. `refusal`: the old leader's error, if any. Even then, the leadership may
+    move.
     """
     wanted = plan.next_leader.address
     is_denied = isinstance(refusal, AdministrationFailed)
-    end = begun + target.wait
+    end = deadline
     if refusal is not None:
-        end = monotonic() + min(target.wait, _ELECTED)
+        end = Deadline(min(target.wait, _ELECTED))
     leader = ""
-    since = begun  # when `leader` was first seen to lead
-    with Watcher(target, interval=1.0) as watcher:
-        while True:
-            view = watcher.look(once_led())
-            now = view.leader.address if view.leader else ""
-            if now != leader:
-                leader = now
-                since = monotonic()
-            gap = (since - begun) * 1000
-            if view.leader_is_confirmed and leader == wanted:
-                return gap
-            if view.leader_is_confirmed and monotonic() - since > _SETTLED and not is_denied:
-                raise _went_elsewhere(plan, leader, gap)
-            if monotonic() > end:
-                raise _did_not_arrive(plan, view, target.wait, refusal)
-            sleep(_POLL)
+    since = 0.0  # the seconds after which `leader` was first seen to lead
+    observer = Observer(target, Listener())
+    while True:
+        view = observer.glance(_STEP, once_led())
+        now = view.leader.address if view.leader else ""
+        if now != leader:
+            leader = now
+            since = deadline.elapsed
+        gap = since * 1000
+        if view.leader_is_confirmed and leader == wanted:
+            return gap
+        if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED and not is_denied:
+            raise _went_elsewhere(plan, leader, gap)
+        if not end.pause(_POLL):
+            raise _did_not_arrive(plan, view, target.wait, refusal)
 
 
 def _went_elsewhere(plan: TransferPlan, leader: str, gap: float) -> LeaderElsewhere:

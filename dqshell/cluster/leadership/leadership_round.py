@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from math import inf
-from time import monotonic
 
-from ...driver import Listener
+from ...driver import Connection, Listener
 from ...driver.quirks.releases import MIXES_PAGES, identify
 from ...errors import (
     Abandoned,
@@ -16,14 +15,16 @@ from ...errors import (
     NoLeader,
     TimedOut,
 )
+from ...system.deadline import Deadline
 from ...system.interrupts import sleep
 from ...system.log import Logger
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
 from ..status.findings import Findings
+from ..status.kept_connections import borrow
 from ..status.node import View
+from ..status.observer import Observer
 from ..status.quorum import Member
-from ..status.survey import PatientPoller
 from ..status.target import Target
 from . import transfer
 from .handover import TransferPlan
@@ -63,7 +64,7 @@ class LeadershipRound:
     def pass_around(self, wanted: Callable[[], Sequence[str]]) -> None:
         """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
         findings = self.findings
-        deadline = monotonic() + self._target.wait
+        deadline = Deadline(self._target.wait)
         tried: set[str] = set()
         self._look()
         while not self.is_given_up:
@@ -72,7 +73,7 @@ class LeadershipRound:
                 return
             next_leader = waiting[0]
             # A node needs another try only if somebody moves the leadership away before we have seen it lead.
-            if next_leader in tried and monotonic() > deadline:
+            if next_leader in tried and deadline.has_passed:
                 findings.failed[next_leader] = Error(
                     f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from it",
                     advice="Find out which program or person transfers the leadership.",
@@ -110,7 +111,7 @@ class LeadershipRound:
     def _look(self) -> None:
         """Note who leads, and who names that node."""
         findings = self.findings
-        view = self._view = PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()
+        view = self._view = Observer(self._target, self._listener, self._policy.awaited).look_with_leader()
         assert view.leader is not None
         leader = view.leader.address
         for node in view.nodes:
@@ -163,7 +164,7 @@ class LeadershipRound:
         if delay < _PROMPT or (delay < _SLOW and first in self._checked_before):
             return
         try:
-            with self._target.network.connect(first) as connection:
+            with borrow(self._target.network, first, Connection.leader) as (connection, _):
                 must_not_return = identify(connection).may(MIXES_PAGES)
         except Error as error:
             self.findings.failed[first] = error

@@ -26,7 +26,7 @@ from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
 from ..status.findings import CHECK_THE_NETWORK
 from ..status.node import Node, View
-from ..status.survey import PatientPoller
+from ..status.observer import Observer
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
 from .transfer_guards import is_stuck, must_not_lead_again
@@ -272,4 +272,4 @@ class _Move:
         return partly_done(error, Partial(f"move the leadership to {leader}"))
 
     def _look(self) -> View:
-        return PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()
+        return Observer(self._target, self._listener, self._policy.awaited).look_with_leader()

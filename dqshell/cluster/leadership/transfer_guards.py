@@ -13,6 +13,7 @@ from ...driver.quirks.write_lock import take_write_lock
 from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
+from ..status.kept_connections import borrow
 from ..status.node import View
 
 _CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
@@ -22,7 +23,7 @@ _WRITERS = 5.0  # seconds for running write transactions to end
 def release_of(address: str, network: Network) -> Releases | None:
     """The kind of server at this address; None if it does not answer, which the next request to it will report."""
     try:
-        with network.connect(address) as connection:
+        with borrow(network, address, Connection.leader) as (connection, _):
             return identify(connection)
     except DatabaseError:
         return None

@@ -20,6 +20,7 @@ from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
+from ..status.kept_connections import forget_connections
 from ..status.quorum import Member, Standing
 
 _log = Logger(__name__)
@@ -123,6 +124,7 @@ def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
     Looks at the members again, because somebody who had not seen the marker may have changed them. A node that was
     marked later does not matter: that drain has seen our marker, and stops.
     """
+    forget_connections(admin.target.network)  # a node that takes no new ones must not count
     try:
         _, members = admin.members()
     except (NoLeader, Refused) as error:

@@ -10,9 +10,9 @@ again once the node has its drain marker. Of two machines, the later one then fi
 from __future__ import annotations
 
 from collections.abc import Iterator
-from time import monotonic
 
 from ...errors import Refused
+from ...system.deadline import Deadline
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import listed
@@ -65,13 +65,13 @@ def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
 
     After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
     """
-    begun = monotonic()
+    deadline = Deadline(max(admin.target.wait, ROUNDS))
     unheard = {member.address for member in admin.view.members() if member.id != node.id}
     admin.listener.notice("waiting until the other members have answered the application's next heartbeat")
     while unheard:
         sleep(_POLL)
-        waited = monotonic() - begun
-        if waited > max(admin.target.wait, ROUNDS):
+        waited = deadline.elapsed
+        if deadline.has_passed:
             why = f"no heartbeat of {listed(sorted(unheard))} was seen within {waited:.0f} s"
             raise _refusal(node, why, "Try again later. --wait allows more time.")
         members = product_members.ask(admin.view, admin.target.network).members

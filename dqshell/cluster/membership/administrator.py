@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from ...driver import Listener
+from ...driver import Connection, Listener
 from ...driver.node.restart_marker import set_weight
 from ...errors import Cancelled, DatabaseError, Error, Outcome, Refused
 from ...system.log import Logger
@@ -13,6 +13,7 @@ from ..planning import drain_records
 from ..planning.plan import Plan
 from ..planning.policy import Policy
 from ..status.drain_marker import DrainMarker, read_marker, this_user
+from ..status.kept_connections import borrow
 from ..status.node import View
 from ..status.quorum import DRAINED_WEIGHT, Member
 from ..status.survey import survey
@@ -83,8 +84,8 @@ class Administrator:
         if not node.answers:
             return None
         try:
-            with self.target.network.connect(node.address) as connection:
-                return read_marker(connection)
+            with borrow(self.target.network, node.address, read_marker) as (_, marker):
+                return marker
         except DatabaseError:
             return None
 
@@ -102,7 +103,7 @@ class Administrator:
             return
         _log.info("setting the weight of %s to %d", node.address, weight)
         try:
-            with self.target.network.connect(node.address) as connection:
+            with borrow(self.target.network, node.address, Connection.leader) as (connection, _):
                 set_weight(connection, weight)
         except Error as error:
             kept = "may have kept" if error.outcome is Outcome.UNKNOWN else "has kept"

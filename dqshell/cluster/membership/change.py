@@ -16,8 +16,8 @@ from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
 from ..planning.policy import Policy
 from ..status.findings import CHECK_THE_NETWORK
 from ..status.node import View
+from ..status.observer import Observer
 from ..status.quorum import Standing
-from ..status.survey import PatientPoller
 from ..status.target import Target
 from .member_change import MemberChange
 
@@ -159,4 +159,4 @@ class _StepRunner:
         raise error.amended(detail=f"{old} leads again")
 
     def _look(self) -> View:
-        return PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()
+        return Observer(self._target, self._listener, self._policy.awaited).look_with_leader()

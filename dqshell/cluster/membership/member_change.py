@@ -27,9 +27,11 @@ from ...errors import (
 from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ..planning.plan import AddStep, AssignStep
+from ..status.kept_connections import borrow
 from ..status.node import Node, View
+from ..status.observer import Observer
 from ..status.quorum import Standing
-from ..status.survey import PatientPoller, roles_of
+from ..status.survey import roles_of
 from ..status.target import Target
 
 _log = Logger(__name__)
@@ -57,7 +59,7 @@ _REFUSALS = frozenset(
 class MemberChange:
     """One step in progress.
 
-    `planned`: the expected state of the cluster after it; None if that does not matter. `awaited`: see PatientPoller.
+    `planned`: the expected state of the cluster after it; None if that does not matter. `awaited`: see Observer.
 
     What is known about the requests so far decides how a failure is reported:
 
@@ -79,7 +81,7 @@ class MemberChange:
         self._target = target
         self._listener = listener
         self._planned = planned
-        self._clock = PatientPoller(target, listener, awaited)
+        self._observer = Observer(target, listener, awaited)
         self._accepted = False
         self._doubt: OutcomeUnknown | None = None
         self._cause: Error | None = None  # the error of the last request
@@ -90,7 +92,7 @@ class MemberChange:
             view = self._look()
             while not self._is_applied(view):
                 self._request_if_needed(view)
-                has_time = self._clock.keep_waiting(f"waiting: {self._step}")
+                has_time = self._observer.countdown.keep_waiting(f"waiting: {self._step}")
                 view = self._look()
                 if not has_time and not self._is_applied(view):
                     raise self._timed_out()
@@ -120,7 +122,7 @@ class MemberChange:
 
     def _look(self) -> View:
         try:
-            return self._clock.look_with_leader()
+            return self._observer.look_with_leader()
         except NoLeader as error:
             if self._may_happen:
                 advice = "Check the nodes when there is a leader again."
@@ -157,8 +159,8 @@ class MemberChange:
         if self._doubt:
             self._listener.notice(f"no effect so far, retrying: {self._step}")
         try:
-            with self._target.network.connect(address) as connection:
-                if roles_of(connection.cluster()) != roles_of(view.leader.members):
+            with borrow(self._target.network, address, Connection.cluster) as (connection, members):
+                if roles_of(members) != roles_of(view.leader.members):
                     return  # somebody else was faster, so the check was made for another state
                 self._send_on(connection)
         except Abandoned:
@@ -168,7 +170,7 @@ class MemberChange:
 
     def _send_on(self, connection: Connection) -> None:
         # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
-        timeout = max(round(self._clock.left, 1), self._target.network.timeout)
+        timeout = max(round(self._observer.countdown.left, 1), self._target.network.timeout)
         _log.info("asking %s to %s", connection.address, self._step)
         try:
             _send(connection, self._step, timeout)
@@ -202,7 +204,7 @@ class MemberChange:
         return isinstance(error, AdministrationFailed) and (is_unknown_node or error.reason in _REFUSALS)
 
     def _timed_out(self) -> Error:
-        message = f"not done after {self._clock.elapsed:.0f} s: {self._step}; {self._progress()}"
+        message = f"not done after {self._observer.countdown.elapsed:.0f} s: {self._step}; {self._progress()}"
         advice = "Check the nodes before you try again; --wait allows more time."
         if isinstance(self._step, AssignStep) and self._step.role == VOTER:
             advice += f" {self._about_the_data()} {_TRANSFER}"

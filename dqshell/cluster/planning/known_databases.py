@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from ...driver import SPARE, Network
+from ...driver import SPARE, Connection, Network
 from ...driver.node.crashes import may_ask_another
 from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import CRASHES_ON_DUMP, MIXES_DATABASES, identify
 from ...driver.routing.databases import found_by
 from ...driver.routing.member_releases import members_that_may
 from ...errors import DatabaseError, EndangersServer, Interrupted
+from ..status.kept_connections import borrow
 from ..status.node import View
 from .policy import Policy
 
@@ -65,6 +66,7 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
     """
     check_database(database)
     has_one_denied = False
+    newest = set()  # the addresses of followers that run 1.18.3 or later
     for node in view.nodes:
         if node.is_leader or not node.is_online or node.role in (None, SPARE):
             continue
@@ -73,6 +75,8 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
                 if found_by(database, node.address, network) == database:
                     return True
                 has_one_denied = True
+            else:
+                newest.add(node.address)
         except DatabaseError as error:
             if isinstance(error, Interrupted) or not may_ask_another(error):
                 raise
@@ -81,11 +85,12 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
         return False
     can_do_without = has_one_denied or not is_asked_for
     would_open = not _tells_without_opening(leader.address, network)
-    if would_open and can_do_without and members_that_may(MIXES_DATABASES, leader.members, network):
+    others = [member for member in leader.members if member.address not in {leader.address, *newest}]
+    if would_open and can_do_without and members_that_may(MIXES_DATABASES, others, network):
         return False
     return found_by(database, leader.address, network, leads=True) == database
 
 
 def _tells_without_opening(address: str, network: Network) -> bool:
-    with network.connect(address) as connection:
+    with borrow(network, address, Connection.leader) as (connection, _):
         return not identify(connection).may(CRASHES_ON_DUMP)

@@ -12,7 +12,7 @@ from ...system.shell_command import shell_command
 from ...wording import listed
 from ..status import product_members
 from ..status.node import View
-from ..status.probe import Poller
+from ..status.observer import Observer
 from ..status.target import Target
 
 # Seconds.
@@ -39,17 +39,17 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
     product = target.network.product
     if product is None or not product.has_heartbeats:
         return
-    clock = _clock(target, listener, max(target.wait, ROUNDS))
+    observer = _observer(target, listener, max(target.wait, ROUNDS))
     while True:
-        view = clock.look_with_leader()
-        waited = clock.elapsed
+        view = observer.look_with_leader()
+        waited = observer.countdown.elapsed
         found = product_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
         if _waits_for_upgrade(found.members):
             problem = f"{product.title} serves no requests on an upgraded member until all are upgraded"
         elif offline := [member.name for member in members if _is_offline(member)]:
             what = f"{product.title} counts {listed(offline)} as offline"
-            if not _keep_waiting(clock, what):
+            if not _keep_waiting(observer, what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
                 raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
             continue
@@ -57,7 +57,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             unheard = must_be_new and any((member.silence or 0.0) > waited for member in members)
             problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
             may_pass = unheard or not found.tables  # without tables, the leader has not answered
-            if may_pass and waited < ROUNDS and _keep_waiting(clock, f"waiting for a heartbeat of {product.title}"):
+            if may_pass and waited < ROUNDS and _keep_waiting(observer, f"waiting for a heartbeat of {product.title}"):
                 continue
         listener.waiting("")
         if problem and must_be_new:
@@ -81,9 +81,9 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
     product = target.network.product
     if product is None:
         return
-    clock = _clock(target, listener, ROUNDS)
-    while _lacks_voters(clock.look_with_leader()):
-        if not _keep_waiting(clock, f"waiting for {product.title} to choose another voter"):
+    observer = _observer(target, listener, ROUNDS)
+    while _lacks_voters(observer.look_with_leader()):
+        if not _keep_waiting(observer, f"waiting for {product.title} to choose another voter"):
             listener.warning(f"{product.title} has not chosen another voter within {ROUNDS:g} s")
             return
 
@@ -92,14 +92,14 @@ def _lacks_voters(view: View) -> bool:
     return len(view.voters) < _VOTERS <= sum(member.online for member in view.members())
 
 
-def _clock(target: Target, listener: Listener, seconds: float) -> Poller:
+def _observer(target: Target, listener: Listener, seconds: float) -> Observer:
     patient = target.reached_through(target.addresses)
     patient.wait = seconds
-    return Poller(patient, listener)
+    return Observer(patient, listener)
 
 
-def _keep_waiting(clock: Poller, what: str) -> bool:
-    if not clock.keep_waiting(what):
+def _keep_waiting(observer: Observer, what: str) -> bool:
+    if not observer.countdown.keep_waiting(what):
         return False
     sleep(_POLL)
     return True

@@ -33,11 +33,11 @@ from ...errors import (
 from ...storage.damage import Damaged
 from ...storage.header import HEADER_SIZE, SCHEMA_VERSION
 from ...storage.pages import read_wal
-from ...system.interrupts import sleep
+from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.progress import PREPARING
 from ...wire.files import FileStart
-from ..status.probe import Poller
+from ..status.countdown import Countdown
 from ..status.target import Target
 
 _log = Logger(__name__)
@@ -79,8 +79,8 @@ def wait_until_caught_up(
     Raises TimedOut, NoLeader, ReadCutOff if the node dies.
     """
     written, shape = _make_test_write(database, target, listener)
-    clock = Poller(target, listener)
-    first_page = first_page or partial(_first_page, address, database, shape, target, clock)
+    countdown = Countdown(target.wait, listener)
+    first_page = first_page or partial(_first_page, address, database, shape, target, countdown)
     while True:
         begun = monotonic()
         said = f"its copy of {database!r} does not have the test write yet"
@@ -96,12 +96,12 @@ def wait_until_caught_up(
                 raise suspected("the request for a copy", error) from None
             said = error.message
         took = monotonic() - begun
-        if not clock.keep_waiting(f"waiting for {address} to catch up"):
+        if not countdown.keep_waiting(f"waiting for {address} to catch up"):
             raise TimedOut(
                 f"after {target.wait:g} s {address} has not caught up: {said}",
                 advice="The node keeps catching up by itself; --wait allows more time.",
             )
-        sleep(max(min(_REST * took, clock.left), 0.0))
+        countdown.pause(_REST * took)
 
 
 def has_version(first_page: bytes, version: int) -> bool:
@@ -114,7 +114,7 @@ def has_version(first_page: bytes, version: int) -> bool:
 
 def _make_test_write(database: str, target: Target, listener: Listener) -> tuple[int, Shape]:
     """Returns the new schema version, and the shape before. A repetition after an unknown outcome is harmless."""
-    clock = Poller(target, listener)
+    countdown = Countdown(target.wait, listener)
     while True:
         try:
             with target.session(database, listener, create=True) as session:
@@ -123,7 +123,7 @@ def _make_test_write(database: str, target: Target, listener: Listener) -> tuple
         except (Interrupted, Abandoned):
             raise
         except (Busy, NotApplied, OutcomeUnknown) as error:
-            if not clock.keep_waiting(f"{error.message}; trying again"):
+            if not countdown.keep_waiting(f"{error.message}; trying again"):
                 raise NoTestWrite(f"no test write could be made in {database!r}: {error.message}") from None
 
 
@@ -135,13 +135,13 @@ def _raise_version(session: Session) -> tuple[int, Shape]:
     return version, Shape.from_row(row)
 
 
-def _first_page(address: str, database: str, shape: Shape, target: Target, clock: Poller) -> bytes:
+def _first_page(address: str, database: str, shape: Shape, target: Target, deadline: Deadline) -> bytes:
     """The header of the node's copy; b"" if it has none. Opens and stores nothing."""
     with target.network.connect(address) as connection:
         if identify(connection).may(CRASHES_ON_DUMP) and not shape.has_never_shrunk:
             raise Refused(f"{address} was upgraded meanwhile, or {database!r} may have shrunk", advice="Run it again.")
         # A node that is far away or busy gets at least --timeout, even at the end of --wait.
-        connection.timeout = max(min(clock.left, PREPARING), target.network.timeout)
+        connection.timeout = max(min(deadline.left, PREPARING), target.network.timeout)
         try:
             return _newest_header(connection.dump(database))
         except Damaged:

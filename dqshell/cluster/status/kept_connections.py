@@ -1,68 +1,139 @@
-"""Keep a connection to each node open between two looks at the cluster."""
+"""Use one connection for many of a command's requests to a node. Each new one costs round trips, more so with TLS.
+
+Only `borrow` returns a connection that was used before; `Network.connect` always makes a new one. An old connection
+must tell the same as a new one would:
+
+    it may have died unnoticed      each use begins with a question that changes nothing. If that gets no answer, it is
+                                    asked again on a new connection, and only that one's failure counts
+    an answer may come late         one thread has it at a time, and it is closed if any answer is missing
+    it may have opened a database   then it is closed: it can open no other, and may hold a lock
+    a new one might fail, or reach  it is used for a few seconds only, and `forget_connections` ends that early. For
+      another machine               example, a new rule of a firewall often spares established connections
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
 from copy import copy
+from typing import TypeVar
 
 from ...driver import Connection, Network
-from ...driver.transport.dial import Dial
+from ...errors import ConnectionLost, NodeUnreachable, NotSent
+from ...system.deadline import Deadline
+from ...system.threads import Inbox
 from .target import Target
+
+Answer = TypeVar("Answer")
+
+# Seconds.
+_LIFETIME = 5.0
+_RETURN = 0.1  # for another thread to give a connection back; a look may end just before the last node has answered
 
 
 @contextmanager
-def reusing_connections(target: Target) -> Iterator[Target]:
-    """The same cluster, where connections stay open after a look, so that a further question needs no new one."""
-    network = KeptConnections(target.network.timeout, target.network.dial)
-    for setting in Network.__slots__:
-        setattr(network, setting, getattr(target.network, setting))
-    reusing = copy(target)
-    reusing.network = network
-    with closing(network):
+def reusing_connections(target: Target, lifetime: float = _LIFETIME) -> Iterator[Target]:
+    """The same cluster, where `borrow` uses each connection for `lifetime` seconds, unless it does so already."""
+    if isinstance(target.network, _KeepingNetwork):
+        yield target
+        return
+    with closing(_KeepingNetwork(target.network, lifetime)) as network:
+        reusing = copy(target)
+        reusing.network = network
         yield reusing
 
 
-class KeptConnections(Network):
-    """A network that reuses its connections, each for one thread at a time: a late answer may still be on its way."""
+@contextmanager
+def borrow(
+    network: Network, address: str, question: Callable[[Connection], Answer], timeout: float | None = None
+) -> Iterator[tuple[Connection, Answer]]:
+    """A connection on which the node has just answered the `question`, and that answer. Raises DatabaseError.
 
-    def __init__(self, timeout: float, dial: Dial) -> None:
-        super().__init__(timeout, dial)
-        self._idle: dict[str, Connection] = {}
+    The question must send a request, and be safe to ask twice.
+    """
+    if not isinstance(network, _KeepingNetwork):
+        with network.connect(address, timeout) as connection:
+            yield connection, question(connection)
+        return
+    step = network.timeout if timeout is None else timeout
+    if kept := network.take(address):
+        try:
+            kept.set_timeout(step / 2)  # a frozen node will keep the new connection waiting, too
+            answer = question(kept)
+        except (NodeUnreachable, NotSent, ConnectionLost):
+            kept.close()
+        else:
+            kept.set_timeout(step)
+            yield kept, answer
+            return
+        finally:
+            network.give_back(kept)
+    connection = network.take_new(address, timeout)
+    try:
+        yield connection, question(connection)
+    finally:
+        network.give_back(connection)
+
+
+def forget_connections(network: Network, but: Collection[str] = ()) -> None:
+    """Use none of the present connections again, except those to some addresses."""
+    if isinstance(network, _KeepingNetwork):
+        network.forget(but)
+
+
+class _KeepingNetwork(Network):
+    """The same way to the nodes as another network, and the connections for `borrow`. Threads may share it."""
+
+    def __init__(self, network: Network, lifetime: float) -> None:
+        for setting in Network.__slots__:
+            setattr(self, setting, getattr(network, setting))
+        self._network = network
+        self._lifetime = lifetime
+        self._expiry: dict[Connection, Deadline] = {}  # of all that may be used again, also those in use
+        self._idle: dict[str, Inbox] = {}  # by address
         self._is_closed = False
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
-        """Return an existing connection, or a new one. Raises as Network.connect does."""
-        kept = self._idle.pop(address, None)
-        if kept is not None and kept.is_valid():
-            return kept
-        if kept is not None:
-            kept.close()
-        connection = _Kept.connect(address, timeout or self.timeout, self.dial)
-        assert isinstance(connection, _Kept)
-        connection.take_back = self._take_back
+        return self._network.connect(address, timeout)
+
+    def take(self, address: str) -> Connection | None:
+        """A connection that was given back, if there is one. It may be dead."""
+        while any(one.address == address for one in self._expiry.copy()):
+            connection: Connection | None = self._idle[address].take(_RETURN)
+            if connection is None or self._is_reusable(connection):
+                return connection
+            self._expiry.pop(connection, None)
+            connection.close()
+        return None
+
+    def take_new(self, address: str, timeout: float | None) -> Connection:
+        connection = self.connect(address, timeout)
+        self._idle.setdefault(address, Inbox())
+        self._expiry[connection] = Deadline(self._lifetime)
         return connection
 
-    def _take_back(self, connection: Connection) -> None:
-        # Another thread may give back a connection to the same node at the same time, so setdefault decides.
-        is_kept = connection.is_valid() and self._idle.setdefault(connection.address, connection) is connection
-        if not is_kept:
+    def give_back(self, connection: Connection) -> None:
+        if not self._is_reusable(connection):
             connection.close()
-        if self._is_closed:  # the answer came after the command had ended
-            self.close()
+        self._idle[connection.address].put(connection)  # even a closed one, because somebody may wait for it
+        if self._is_closed:  # its answer came after the command had ended
+            self.forget()
 
-    def close(self, but: Collection[str] = ()) -> None:
-        """Close the connections to all nodes, or to all except some."""
-        self._is_closed = not but
-        for address in list(self._idle):
-            if address not in but and (connection := self._idle.pop(address, None)):
+    def _is_reusable(self, connection: Connection) -> bool:
+        expiry = self._expiry.get(connection)
+        if expiry is None or expiry.has_passed:
+            return False
+        return connection.database is None and not connection.has_sent_ahead and connection.is_valid()
+
+    def forget(self, but: Collection[str] = ()) -> None:
+        """Those that are in use are closed when they are given back."""
+        for connection in self._expiry.copy():
+            if connection.address not in but:
+                self._expiry.pop(connection, None)
+        for address, idle in self._idle.copy().items():
+            while address not in but and (connection := idle.take()):
                 connection.close()
 
-
-class _Kept(Connection):
-    """A connection that is given back at the end of a `with`."""
-
-    take_back: Callable[[Connection], None]
-
-    def __exit__(self, *_: object) -> None:
-        self.take_back(self)
+    def close(self) -> None:
+        self._is_closed = True
+        self.forget()

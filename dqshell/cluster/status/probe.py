@@ -1,4 +1,4 @@
-"""Ask all nodes of a cluster at the same time, combine their answers, and repeat that until something has happened."""
+"""Ask all nodes of a cluster at the same time, and combine their answers."""
 
 from __future__ import annotations
 
@@ -8,21 +8,20 @@ from contextlib import suppress
 from functools import cache, partial
 from time import monotonic
 
-from ...driver import VOTER, Listener, Network
+from ...driver import Connection, Listener, Network
 from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
 from ...driver.routing.cluster_identity import is_same
 from ...driver.routing.no_leader import believed
 from ...driver.transport.dial import split_address
-from ...errors import Error, InterfaceError, NodeUnreachable, NoLeader
-from ...system.interrupts import sleep
+from ...errors import Error, InterfaceError, NodeUnreachable
+from ...system.deadline import Deadline
 from ...system.threads import Inbox, start_thread
-from ...wire.messages import Describe
+from ...wire.messages import Cluster, Describe
 from .drain_marker import marker_in
-from .kept_connections import KeptConnections
+from .kept_connections import borrow
 from .naming import SELF
 from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
-from .target import Target
 
 # Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
 # nothing waits for them until they answer.
@@ -32,12 +31,7 @@ Silence = dict[str, tuple[Error, "Question"]]
 # seconds to wait for the rest.
 WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
 
-# Seconds.
-_PROMPT = 0.5  # a node that fails later than this has delayed us
-_STEP = 2.0  # for a step with one node, while we wait for something
-_GRACE = 0.5  # for a stand-by or a spare after all voters have answered
-_HEARD = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.01, 0.5  # between two polls
+_PROMPT = 0.5  # seconds; a node that fails later than this has delayed us
 
 
 class Question:
@@ -55,13 +49,12 @@ class Question:
     def _ask(self, network: Network, timeout: float | None, done: Inbox) -> None:
         node = self.node
         try:
-            with network.connect(node.address, timeout) as connection:
-                named = connection.leader()
+            with borrow(network, node.address, Connection.leader, timeout) as (connection, named):
+                about_release = QUESTIONS if self._with_release and connection.release is None else ()
                 begun = monotonic()
+                connection.foresee((Cluster(), 0), (Describe(), 0), *about_release)
                 node.members = connection.cluster()
                 node.latency = (monotonic() - begun) * 1000
-                if self._with_release:
-                    connection.foresee((Describe(), 0), *QUESTIONS)  # so that it takes no further round trip
                 metadata = connection.describe()
                 node.named_leader, node.named_id = named.address, named.id
                 node.failure_domain = metadata.failure_domain
@@ -101,7 +94,7 @@ def look(
     servers = list(dict.fromkeys(addresses))
 
     def ask(addresses: Iterable[str]) -> View:
-        return _merged(_Round(network, timeout, silence, wait_rule, with_releases).answers(addresses))
+        return ask_nodes(addresses, network, timeout, silence, wait_rule, with_releases)
 
     view = ask(servers)
     if network.remembered is not None and view.leader is not None:
@@ -119,6 +112,18 @@ def look(
     if listener is not None:
         listener.detail(f"asked all nodes: {'; '.join(view.report())}")
     return view
+
+
+def ask_nodes(
+    addresses: Iterable[str],
+    network: Network,
+    timeout: float | None,
+    silence: Silence,
+    wait_rule: WaitRule | None,
+    with_releases: bool = False,
+) -> View:
+    """As `look`, but without what the network knows: its product, its tunnels, and remembered members."""
+    return _merged(_Round(network, timeout, silence, wait_rule, with_releases).answers(addresses))
 
 
 def _names(view: View, network: Network) -> dict[str, str]:
@@ -141,7 +146,7 @@ class _Round:
         self._nodes: dict[str, Node | None] = {}  # in the order in which they were asked; None: no answer so far
         self._pending: dict[str, Question] = {}
         self._done = Inbox()
-        self._deadline: float | None = None  # None until the wait rule is satisfied
+        self._deadline: Deadline | None = None  # None until the wait rule is satisfied
 
     def answers(self, addresses: Iterable[str]) -> list[Node]:
         """What these nodes say, and all that they name, in the order in which they were asked."""
@@ -195,13 +200,13 @@ class _Round:
             heard = [node for node in self._nodes.values() if node is not None]
             more = self._wait_rule(heard, [question.node for question in self._pending.values()])
             if more is not None:
-                self._deadline = monotonic() + more
+                self._deadline = Deadline(more)
         return self._time_left() <= 0
 
     def _time_left(self) -> float:
         if self._deadline is None:
             return 60.0  # any time will do, because each question ends by its own timeout
-        return self._deadline - monotonic()
+        return self._deadline.left
 
     def _give_up_on(self, question: Question) -> None:
         address = question.node.address
@@ -285,117 +290,3 @@ def _endpoints(address: str) -> set[object]:
         return {entry[4][:2] for entry in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
     except (OSError, UnicodeError, InterfaceError):
         return set()
-
-
-class Poller:
-    """Polls the cluster for `target.wait` seconds, until a condition holds."""
-
-    def __init__(self, target: Target, listener: Listener, *, with_releases: bool = False) -> None:
-        self._with_releases = with_releases
-        self._target = target
-        self._listener = listener
-        self._begun = monotonic()
-        self._pause = _FIRST_PAUSE
-
-    @property
-    def elapsed(self) -> float:
-        return monotonic() - self._begun
-
-    @property
-    def left(self) -> float:
-        return self._target.wait - self.elapsed
-
-    def keep_waiting(self, what: str) -> bool:
-        """Pause before the next poll, and show what we are waiting for. Returns False when time is up."""
-        if self.left <= 0:
-            self._listener.waiting("")
-            return False
-        self._listener.waiting(f"{what} ({self.elapsed:.0f} s of at most {self._target.wait:g} s)")
-        sleep(min(self._pause, max(self.left, 0.0)))
-        self._pause = min(self._pause * 1.5, _LONGEST_PAUSE)
-        return True
-
-    def look(self) -> View:
-        """The cluster as plans need it: with what the product's tables say about each node. Never fails."""
-        target = self._target
-        timeout = min(target.network.timeout, _STEP)
-        view = look(
-            target.addresses,
-            target.network,
-            timeout,
-            self._listener,
-            target.silence,
-            _once_voters_answered,
-            with_releases=self._with_releases,
-        )
-        if view.product is not None and view.product.has_member_states:
-            from .product_members import add_states, recent_members  # only the clusters of products need it
-
-            add_states(view, recent_members(view, target))
-        return view
-
-    def settled(self, view: View) -> View:
-        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""
-        since = self._target.cut_off
-        while view.leader is not None:
-            # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
-            now = {node.address: since.get(node.address, monotonic()) for node in view.cut_off}
-            since.clear()
-            since.update(now)
-            if all(monotonic() - begun > _HEARD for begun in now.values()):
-                break
-            if not self.keep_waiting(f"{' and '.join(now)}: not following the leader"):
-                break
-            view = self.look()
-            self._listener.waiting("")
-        return view
-
-    def look_with_leader(self) -> View:
-        """The cluster, as soon as a majority of the voters names a leader. Raises NoLeader."""
-        while True:
-            view = self.settled(self.look())
-            if view.leader_is_confirmed:
-                self._listener.waiting("")
-                return view
-            if not self.keep_waiting("no leader"):
-                raise view.out_of_reach() or NoLeader(
-                    f"no leader within {self._target.wait:g} s that a majority of the voters confirms", view.report()
-                )
-
-
-def _once_voters_answered(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
-    """Wait for voters, because they decide. The other nodes are not needed to judge the cluster."""
-    leader = leader_of(heard)
-    if leader is None:
-        return None
-    others = [member.address for member in leader.members if member.role != VOTER]
-    return _GRACE if all(node.address in others for node in waiting) else None
-
-
-class Watcher:
-    """Looks at the cluster again and again, with all nodes that it has at the time, and keeps one connection to each.
-    A context manager.
-
-    Each node has `interval` seconds to answer, but at least one and at most two, or the network's limit if that is
-    shorter. So a node that hangs does not delay the others for longer.
-    """
-
-    def __init__(self, target: Target, interval: float) -> None:
-        self._given = list(target.addresses)
-        self._known: list[str] = []
-        timeout = min(target.network.timeout, _STEP, max(interval, 1.0))
-        self._network = KeptConnections(timeout, target.network.dial)
-
-    def __enter__(self) -> Watcher:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._network.close()
-
-    def look(self, wait_rule: WaitRule | None = None) -> View:
-        """The present state of the cluster. Never fails; see `look`."""
-        view = look([*self._known, *self._given], self._network, wait_rule=wait_rule)
-        if view.leader is not None:
-            self._known = [node.address for node in view.nodes if node.role is not None]
-        self._network.close(but=[node.address for node in view.nodes])
-        return view

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import closing
 from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any
@@ -53,12 +52,19 @@ def tables_of(rows: Sequence[Sequence[Any]]) -> Tables:
     return {str(name): str(columns or "").split(",") for name, columns in rows}
 
 
-def read(connection: Connection, database: str, assumed: Product | None) -> Membership:
-    """Open a database on the leader, and recognise its product. Takes two round trips at most. Raises DatabaseError."""
-    sql = tables_sql({table for product in products.ALL for table in product.member_tables})
-    connection.foresee((Open(database), 0), (QuerySql(0, sql), 0))
+def _known_tables_sql() -> str:
+    return tables_sql({table for product in products.ALL for table in product.member_tables})
+
+
+def open_for_reading(connection: Connection, database: str) -> None:
+    """Open a database on the leader, and send the first query of `read` along. Raises DatabaseError."""
+    connection.foresee((Open(database), 0), (QuerySql(0, _known_tables_sql()), 0))
     connection.open(database)
-    tables = tables_of(connection.query(sql).fetchall())
+
+
+def read(connection: Connection, database: str, assumed: Product | None) -> Membership:
+    """Recognise the product of the open database. Takes one more round trip at most. Raises DatabaseError."""
+    tables = tables_of(connection.query(_known_tables_sql()).fetchall())
     product = products.by_tables(tables, assumed)
     if product is None:
         whose = f"{assumed.title}, as dqshell knows them" if assumed else "any application that dqshell knows"
@@ -93,8 +99,8 @@ def ask(view: View, network: Network) -> Membership:
     if view.leader is None or not view.leader_is_confirmed:
         return Membership(product, unchecked="there is no leader")
     try:
-        # It is closed even if the network keeps connections, because it could open no database again.
-        with closing(network.connect(view.leader.address, min(_STEP, network.timeout))) as connection:
+        with network.connect(view.leader.address, min(_STEP, network.timeout)) as connection:
+            open_for_reading(connection, product.database)
             return read(connection, product.database, product)
     except Interrupted:
         raise

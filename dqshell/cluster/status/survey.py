@@ -6,39 +6,16 @@ from collections.abc import Collection, Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo
 from ...errors import NoLeader, Refused, TimedOut
+from ...system.deadline import Deadline
 from ...system.shell_command import shell_command
 from .agreement import leaders, several_clusters
 from .health import answering, for_a_majority
 from .node import Node, View
-from .probe import Poller, look
+from .observer import Observer
+from .probe import look
 from .target import Target
 
 _REFILL = 5.0  # seconds in which a leader may fill an empty node that has kept its id
-
-
-class PatientPoller(Poller):
-    """A poller that gives the `awaited` nodes the whole --timeout to answer.
-
-    An ordinary look gives a voter two seconds at most, and other nodes only a moment more than the voters took. So a
-    node that is far away or busy would seem to be down each time.
-    """
-
-    def __init__(self, target: Target, listener: Listener, awaited: Collection[str] = ()) -> None:
-        super().__init__(target, listener)
-        self._awaited = awaited
-
-    def look(self) -> View:
-        view, target = super().look(), self._target
-        late = [address for address in self._awaited if address in target.silence]
-        if not late:
-            return view
-        for address in late:
-            del target.silence[address]
-        slow_view = look(target.addresses, target.network, listener=self._listener, silence=target.silence)
-        product_states = {node.address: node.product_state for node in view.nodes}
-        for node in slow_view.nodes:
-            node.product_state = product_states.get(node.address)
-        return slow_view
 
 
 def survey(target: Target, listener: Listener, patient: bool = False, awaited: Collection[str] = ()) -> View:
@@ -47,14 +24,14 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
     Raises NoLeader. If no majority answers, that happens immediately, unless `patient`, because it may come back.
     Raises Refused if the addresses belong to several clusters.
     """
-    clock = PatientPoller(target, listener, awaited)
-    view = clock.settled(clock.look())
+    observer = Observer(target, listener, awaited)
+    view = observer.settled(observer.look())
     if _lacks_majority(view):
         view = look(target.addresses, target.network, listener=listener)  # now give slow nodes their full time
     while error := view.out_of_reach():  # only time tells that from a leader that has just failed
-        if not clock.keep_waiting(error.message):
+        if not observer.countdown.keep_waiting(error.message):
             raise error
-        view = clock.settled(clock.look())
+        view = observer.settled(observer.look())
     listener.waiting("")
     if _lacks_majority(view) and not patient:
         if not view.voters:
@@ -62,7 +39,7 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
         advice = f"Nothing can be changed without a majority of the voters: {for_a_majority(view)}."
         raise NoLeader(str(answering(view)), view.report(), advice=advice)
     if not view.leader_is_confirmed:
-        view = clock.look_with_leader()
+        view = observer.look_with_leader()
     _check_that_one_is_meant(view, target)
     return view
 
@@ -89,23 +66,23 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
 
     Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
     """
-    clock = PatientPoller(target, listener, [address])
-    last_hope = 0.0  # when it last did not look wiped
+    observer = Observer(target, listener, [address])
+    refill = Deadline(_REFILL)  # from when it last did not look wiped
     while True:
-        view = clock.look_with_leader()
+        view = observer.look_with_leader()
         node = next((found for found in view.nodes if found.address == address), None)
         if node is None or node.role is None:
             raise Refused(f"{address} is no longer a member of this cluster")
         problem = _why_not_back(node, view)
         is_wiped = had_data and (node.is_replaced or (node.is_online and not node.members))
         if not is_wiped:
-            last_hope = clock.elapsed
+            refill = Deadline(_REFILL)
             if not problem:
                 return
-        elif clock.elapsed - last_hope > _REFILL or clock.left <= 0:
+        elif refill.has_passed or observer.countdown.has_passed:
             raise _must_be_replaced(node, view)
         problem = problem or "has no data"
-        if not clock.keep_waiting(f"{address}: {problem}"):
+        if not observer.countdown.keep_waiting(f"{address}: {problem}"):
             raise TimedOut(
                 f"after {target.wait:g} s {address} is not back: {problem}",
                 advice="--wait allows more time, and --timeout more for each answer.",

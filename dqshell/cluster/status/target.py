@@ -10,6 +10,7 @@ from ...driver import Limits, Listener, Network
 if TYPE_CHECKING:
     from ...driver import Session
     from ...products.facts import Listed
+    from ...system.deadline import Deadline
 
 
 class ProductList:
@@ -28,8 +29,8 @@ class Target:
     wait          seconds to wait for a leader, and for a change to take effect
     listed        addresses by id, if they come from a cluster.yaml
     silence       nodes that have not answered this command; see probe.py
-    cut_off       voters that do not name the leader, with the time when this command first saw that
-    product_list  the product's own list of members, as this command has last read it; see Poller.look
+    cut_off       voters that do not name the leader, with the time that each has to hear of it
+    product_list  the product's own list of members, as this command has last read it; see Observer.look
     """
 
     def __init__(
@@ -40,7 +41,7 @@ class Target:
         self.wait = wait
         self.listed = listed or {}
         self.silence: dict[str, Any] = {}
-        self.cut_off: dict[str, float] = {}
+        self.cut_off: dict[str, Deadline] = {}
         self.product_list = ProductList()
 
     @classmethod

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import ExitStack
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -75,6 +76,7 @@ class Call:
         self.values = values
         self.named = named
         self.changes = changes
+        self.resources = ExitStack()  # closed when the command ends
         self.journal: Callable[[], Journal] | None = self._journal
         if changes:  # refuse it before its arguments matter
             given = {name: values[name] for name in ("readonly", "no_readonly")}
@@ -233,12 +235,13 @@ class Call:
 
     def operator(self) -> Operator:
         """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
+        from ...cluster.status.kept_connections import reusing_connections
         from .operator import Operator
 
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
-        return Operator(
-            self.console, self.target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format
-        )
+        console = self.console
+        target = self.resources.enter_context(reusing_connections(self.target))
+        return Operator(console, target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format)
 
     def policy(self) -> Policy:
         """Which nodes should lead, and which database is the application's, according to the settings."""

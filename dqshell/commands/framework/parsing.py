@@ -156,7 +156,8 @@ class Command(click.Command):
                 if not call.at_prompt:
                     GIVEN.values["opened"] = words[index]
         try:
-            result = self.callback(call, *words, **{name: call.values[name] for name in keywords})
+            with call.resources:
+                result = self.callback(call, *words, **{name: call.values[name] for name in keywords})
         except (Error, Cancelled):
             call.end_progress()  # another console reports the error
             raise

@@ -16,6 +16,7 @@ from ...kube.kine import Kine
 from ...kube.usage import Activity, newest, page_bytes
 from ...monitoring.screen import Screen, sparkline
 from ...output.console import Console, safe
+from ...system.deadline import Deadline
 from ...system.interrupts import wait
 from ...wording import readable_size
 
@@ -112,16 +113,16 @@ def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person:
         if is_for_a_person and not environment.is_dumb:
             screen = stack.enter_context(Screen(console, picture.lines))
         while True:
-            begun = monotonic()
+            next_sample = Deadline(interval)
             sample = _take_sample(kine, sample)
             if screen is not None:
                 picture.samples.append(sample)
-                is_over = screen.show_until(begun + interval)
+                is_over = screen.show_until(next_sample)
             else:
                 console.line(_as_json(sample))
                 console.flush()
                 # This waits for no event, so it ends early only if the reader of our output has gone.
-                is_over = wait(environment.stdout.fileno(), 0, max(begun + interval - monotonic(), 0.0))
+                is_over = wait(environment.stdout.fileno(), 0, next_sample.left)
             if is_over:
                 return
 

@@ -56,6 +56,7 @@ class Connection(Exchange, ABC):
         super().__init__(stream, address, timeout)
         self.server: messages.Server | None = None
         self.reply_timeout: Patience | None = None
+        self.release: object = None  # what `identify` has found out; see quirks/releases.py
         self.dial: Dial = dial
         self.find_loss: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
         self._prepared: set[int] = set()  # the ids of statements that are not finalized
@@ -96,6 +97,11 @@ class Connection(Exchange, ABC):
     @patience.setter
     def patience(self, timeout: Patience | None) -> None:
         self.reply_timeout = timeout
+
+    @property
+    def database(self) -> str | None:
+        """The database that it has opened, if any."""
+        return self._database
 
     @property
     def query_sql(self) -> str:

@@ -20,6 +20,7 @@ from ...errors import (
     RemoteProtocolError,
     reason_of,
 )
+from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
@@ -133,6 +134,10 @@ class Exchange:
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
         self._ahead: deque[bytes | str] = deque()
         _all.add(self)
+
+    def set_timeout(self, seconds: float) -> None:
+        """Go on as if the connection had been made with this `timeout`."""
+        self.timeout = self._step = seconds
 
     def is_valid(self) -> bool:
         """Whether the connection looks usable: open, no answer pending, and neither an end nor an error on the wire."""
@@ -414,7 +419,7 @@ class Exchange:
         An exception may have come at any point of reading, so the frames cannot be counted. But requests are answered
         in order: the answer to one more of them marks the end.
         """
-        end = monotonic() + seconds
+        deadline = Deadline(seconds)
         if self._tail is None:
             self._tail = b""
             try:
@@ -422,8 +427,7 @@ class Exchange:
             except OSError as error:
                 raise self._lost(error) from None
         while not self._tail.startswith(_DESCRIBED):
-            left = end - monotonic()
-            if left <= 0 or not (data := self._arrived(left)):
+            if deadline.has_passed or not (data := self._arrived(deadline.left)):
                 return False
             self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
             self.discarded += len(data)

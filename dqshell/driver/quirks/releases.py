@@ -157,10 +157,15 @@ QUESTIONS = (
 def identify(connection: Connection) -> Releases:
     """Find out what kind of server answers. It need not lead. Raises NodeUnreachable.
 
+    A connection ends with the server's process, so only the first call asks.
+
     If the server needs it, the connection will from now on read its results to their end before it closes.
     """
-    kind, evidence = _kind_of(connection)
-    _log.debug("%s runs dqlite %s: it %s", connection.address, kind, evidence)
+    kind = connection.release
+    if not isinstance(kind, Releases):
+        kind, evidence = _kind_of(connection)
+        connection.release = kind
+        _log.debug("%s runs dqlite %s: it %s", connection.address, kind, evidence)
     if kind.may(HANGS_ON_CUT_RESULTS) and connection.cleanup is None:
         connection.cleanup = Cleanup()
     return kind

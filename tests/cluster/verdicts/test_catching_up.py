@@ -46,7 +46,6 @@ def copies(sim, monkeypatch):
 
     monkeypatch.setattr(Connection, "dump", answer)
     monkeypatch.setattr(module, "monotonic", lambda: sim.clock.elapsed)
-    monkeypatch.setattr(module, "sleep", sim.clock.sleep)
     return makers
 
 

@@ -11,8 +11,8 @@ from dqshell.cluster.leadership import transfer
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, check_all, check_without, with_check
 from dqshell.cluster.planning.plan import drain
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.observer import Observer
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
-from dqshell.cluster.status.survey import PatientPoller
 from dqshell.cluster.status.target import Target
 from dqshell.errors import Refused
 from tests.cluster.views import voters
@@ -63,7 +63,7 @@ class Voters:
         self.asked: list[int] = []
         self.policy = Policy()
         self.target = Target([address(1)], sim.network)
-        monkeypatch.setattr(PatientPoller, "look", lambda poller: self.view(poller._awaited))
+        monkeypatch.setattr(Observer, "look", lambda observer: self.view(observer._awaited))
         monkeypatch.setattr(transfer, "hand_over", self.hand_over)
         monkeypatch.setattr(transfer, "is_stuck", lambda *_: False)
 

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from time import monotonic
 
 from ....driver import VOTER
 from ....errors import Refused, TimedOut
-from ....system.interrupts import sleep
+from ....system.deadline import Deadline
 from ...leadership.quorum_check import QuorumCheckStep
 from ...leadership.transfer_guards import must_not_lead_again
 from ...membership.administrator import Administrator
@@ -32,9 +31,8 @@ def look_at_all(admin: Administrator, absent: Collection[str] = ()) -> list[Memb
     admin.policy.awaited |= addresses
     if any(not one.answers and one.address in not_awaited for one in members):
         _, members = admin.members()
-    end = monotonic() + _FIRST_DATA
-    while any(one.replaced and one.address in addresses for one in members) and monotonic() < end:
-        sleep(0.1)
+    deadline = Deadline(_FIRST_DATA)
+    while any(one.replaced and one.address in addresses for one in members) and deadline.pause(0.1):
         _, members = admin.members()
     return members
 

@@ -7,12 +7,12 @@ import signal
 import subprocess
 from collections.abc import Mapping
 from contextlib import suppress
-from time import monotonic
 from typing import IO
 
 from ....driver import Listener
 from ....errors import Error, TimedOut
 from ....system.atomic_file import scratch_file, scratch_space
+from ....system.deadline import Deadline
 from ....system.interrupts import sleep
 
 # Seconds.
@@ -31,13 +31,12 @@ def wait_until_ready(
     Unlike the command that restarts a node, it is killed at the time limit, and when we are interrupted. Its output
     would repeat itself each second, so only the end of it is shown, at the first failure and at the last.
     """
-    begun = monotonic()
-    end = begun + max(seconds, _PAUSE)
+    deadline = Deadline(max(seconds, _PAUSE))
     failure = ""
     try:
-        while monotonic() < end:
-            listener.waiting(f"{address} is not ready yet ({monotonic() - begun:.0f} s of at most {seconds:g} s)")
-            code, output = _attempt(command, variables, end)
+        while not deadline.has_passed:
+            listener.waiting(f"{address} is not ready yet ({deadline.elapsed:.0f} s of at most {seconds:g} s)")
+            code, output = _attempt(command, variables, deadline)
             if code == 0:
                 return
             if code is None:
@@ -56,8 +55,8 @@ def wait_until_ready(
     )
 
 
-def _attempt(command: str, variables: Mapping[str, str], end: float) -> tuple[int | None, str]:
-    """The exit code, or None if the command was killed at `end`; and the end of its output."""
+def _attempt(command: str, variables: Mapping[str, str], deadline: Deadline) -> tuple[int | None, str]:
+    """The exit code, or None if the command was killed at the deadline; and the end of its output."""
     with scratch_space():
         output = scratch_file()
     with output:
@@ -74,7 +73,7 @@ def _attempt(command: str, variables: Mapping[str, str], end: float) -> tuple[in
         except (OSError, ValueError) as error:
             raise Error(f"cannot run the command of --ready: {error}") from None
         try:
-            while process.poll() is None and monotonic() < end:
+            while process.poll() is None and not deadline.has_passed:
                 sleep(_POLL)
             return process.returncode, _tail(output)
         finally:

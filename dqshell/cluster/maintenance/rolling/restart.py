@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from subprocess import Popen
-from time import monotonic, time
+from time import time
 
 from ....driver import Listener, Network
 from ....driver.node.restart_marker import exact_weight, set_weight
 from ....errors import DatabaseError, Error, Refused, TimedOut
+from ....system.deadline import Deadline
 from ....system.interrupts import sleep
 from ....system.log import Logger
 from ...planning.drain_records import DrainRecord
@@ -42,7 +43,7 @@ class Restart:
         self._listener = listener
         self._watch = RestartWatch(turn.address, DrainMarker(turn.marker), network, listener)
         self._process: Popen[bytes] | None = None
-        self._failed_at: float | None = None
+        self._grace: Deadline | None = None  # set when the command has failed
         self.sighting = Sighting.RESTARTED if turn.phase is Phase.RETURNING else Sighting.UNCHANGED
 
     def close(self) -> None:
@@ -79,19 +80,20 @@ class Restart:
 
         Raises TimedOut; Error if the command has failed; Refused if somebody else has drained the node.
         """
-        begun = monotonic()
+        deadline = Deadline(seconds)
         while True:
             pid = self._running_command()
             self._look()
             if self.sighting is Sighting.RESTARTED and pid is None:
                 break
             self._give_up_if_failed()
-            elapsed = monotonic() - begun
-            if elapsed > seconds:
+            if deadline.has_passed:
                 raise self._timed_out(seconds, pid)
             if pid is None or self._process is None:  # otherwise the command has the screen
                 what = self.sighting.value if pid is None else f"waits for its command, process {pid}"
-                self._listener.waiting(f"{self._turn.address} {what} ({elapsed:.0f} s of at most {seconds:g} s)")
+                self._listener.waiting(
+                    f"{self._turn.address} {what} ({deadline.elapsed:.0f} s of at most {seconds:g} s)"
+                )
             sleep(_POLL)
         self._listener.waiting("")
 
@@ -144,7 +146,7 @@ class Restart:
         turn.command_exit = code
         if not may_have_worked(code):
             turn.has_failed = True
-            self._failed_at = monotonic()
+            self._grace = Deadline(_AFTER_FAILURE)
         self._state.save()
         if code != 0:
             how = f"has exited with {code}, as it may at a reboot"
@@ -154,9 +156,9 @@ class Restart:
         return None
 
     def _give_up_if_failed(self) -> None:
-        if self._failed_at is None or self.sighting is not Sighting.UNCHANGED:
+        if self._grace is None or self.sighting is not Sighting.UNCHANGED:
             return
-        if monotonic() - self._failed_at > _AFTER_FAILURE:
+        if self._grace.has_passed:
             raise self._command_failed()
 
     def _command_failed(self) -> Error:
@@ -179,7 +181,7 @@ class Restart:
                 f"{after} is not back: it does not answer",
                 advice="Check its machine and the network. --wait allows more time.",
             )
-        if self._failed_at is not None:
+        if self._grace is not None:
             return self._command_failed()
         advice = "Its machine may still be shutting down; --wait allows more time."
         if turn.command and turn.command_exit != 0:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from time import monotonic
-
 from ....errors import TimedOut
+from ....system.deadline import Deadline
 from ...membership.administrator import Administrator
 from ...readiness.application import wait_for_heartbeat
 from ..undrain import wait_until_back
@@ -21,7 +20,7 @@ def wait_until_reliable(
 ) -> None:
     """Begins anew if the node goes down meanwhile. Raises TimedOut, NoLeader, Refused."""
     address, listener = report.node.address, admin.listener
-    end = monotonic() + options.wait
+    deadline = Deadline(options.wait)
     while True:
         wait_until_back(admin, report.node)
         restart.keep_drained()
@@ -30,7 +29,7 @@ def wait_until_reliable(
                 wait_for_application(admin, report, options)
             if restart.keep_drained():
                 return
-        if monotonic() > end:
+        if deadline.has_passed:
             message = f"after {options.wait:g} s {address} has not stayed up for {options.stable:g} s"
             raise TimedOut(message, advice="Look at its log.")
         listener.notice(f"{address} has gone down again; waiting for it")

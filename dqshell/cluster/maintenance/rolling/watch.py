@@ -8,11 +8,11 @@ has ended, and it answers on a new one without the drain marker, which it kept o
 from __future__ import annotations
 
 from enum import Enum
-from time import monotonic
 
 from ....driver import Connection, Listener, Network
 from ....driver.node.restart_marker import set_weight
 from ....errors import DatabaseError, Refused
+from ....system.deadline import Deadline
 from ....system.interrupts import sleep
 from ...status.drain_marker import DrainMarker, read_marker
 
@@ -76,11 +76,11 @@ class RestartWatch:
 
 def stays_up(address: str, seconds: float, network: Network, listener: Listener) -> bool:
     """Whether the node answers on one connection for this long. One that crashes and starts again does not."""
-    end = monotonic() + seconds
+    deadline = Deadline(seconds)
     try:
         with network.connect(address) as connection:
-            while monotonic() < end:
-                listener.waiting(f"{address} must stay up for another {end - monotonic():.0f} s")
+            while not deadline.has_passed:
+                listener.waiting(f"{address} must stay up for another {deadline.left:.0f} s")
                 sleep(_POLL)
                 connection.describe()
     except DatabaseError:

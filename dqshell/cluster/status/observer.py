@@ -1,0 +1,113 @@
+"""Look at a cluster again and again, until something has happened."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from ...driver import VOTER, Listener
+from ...errors import NoLeader
+from ...system.deadline import Deadline
+from .countdown import Countdown
+from .kept_connections import forget_connections
+from .node import Node, View
+from .probe import WaitRule, ask_nodes, leader_of, look
+from .target import Target
+
+# Seconds.
+_STEP = 2.0  # for a step with one node, while we wait for something
+_GRACE = 0.5  # for a stand-by or a spare after all voters have answered
+_HEARD = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
+
+
+class Observer:
+    """Looks at the cluster `target`. All its waiting shares one `countdown` of `target.wait` seconds.
+
+    A look gives a voter two seconds at most, and other nodes only a moment more than the voters took. A node that is
+    far away or busy would seem to be down each time, so the `awaited` ones get the whole --timeout.
+    """
+
+    def __init__(
+        self, target: Target, listener: Listener, awaited: Collection[str] = (), *, with_releases: bool = False
+    ) -> None:
+        self.countdown = Countdown(target.wait, listener)
+        self._target = target
+        self._listener = listener
+        self._awaited = awaited
+        self._with_releases = with_releases
+        self._members: list[str] = []  # the addresses that `glance` has last seen in a leader's list
+
+    def look(self) -> View:
+        """The cluster as plans need it: with what the product's tables say about each node. Never fails."""
+        target = self._target
+        view = self._ask(min(target.network.timeout, _STEP), _once_voters_answered)
+        if late := [address for address in self._awaited if address in target.silence]:
+            for address in late:
+                del target.silence[address]
+            view = self._ask()
+        if view.product is not None and view.product.has_member_states:
+            from .product_members import add_states, recent_members  # only the clusters of products need it
+
+            add_states(view, recent_members(view, target))
+        return view
+
+    def _ask(self, timeout: float | None = None, wait_rule: WaitRule | None = None) -> View:
+        target = self._target
+        return look(
+            target.addresses,
+            target.network,
+            timeout,
+            self._listener,
+            target.silence,
+            wait_rule,
+            with_releases=self._with_releases,
+        )
+
+    def glance(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
+        """Only what the nodes say now, also those that were silent before, or have joined. Never fails.
+
+        Each has `seconds` for a step, but no more than in a look.
+        """
+        network = self._target.network
+        timeout = min(network.timeout, _STEP, seconds)
+        view = ask_nodes([*self._members, *self._target.addresses], network, timeout, {}, wait_rule)
+        if view.leader is not None:
+            self._members = [node.address for node in view.nodes if node.role is not None]
+        forget_connections(network, but=[node.address for node in view.nodes])
+        return view
+
+    def settled(self, view: View) -> View:
+        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""
+        deadlines = self._target.cut_off
+        while view.leader is not None:
+            # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
+            now = {node.address: deadlines.get(node.address, Deadline(_HEARD)) for node in view.cut_off}
+            deadlines.clear()
+            deadlines.update(now)
+            if all(deadline.has_passed for deadline in now.values()):
+                break
+            if not self.countdown.keep_waiting(f"{' and '.join(now)}: not following the leader"):
+                break
+            view = self.look()
+            self._listener.waiting("")
+        return view
+
+    def look_with_leader(self) -> View:
+        """The cluster, as soon as a majority of the voters names a leader. Raises NoLeader."""
+        while True:
+            view = self.settled(self.look())
+            if view.leader_is_confirmed:
+                self._listener.waiting("")
+                return view
+            if not self.countdown.keep_waiting("no leader"):
+                raise view.out_of_reach() or NoLeader(
+                    f"no leader within {self._target.wait:g} s that a majority of the voters confirms", view.report()
+                )
+
+
+def _once_voters_answered(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
+    """Wait for voters, because they decide. The other nodes are not needed to judge the cluster."""
+    leader = leader_of(heard)
+    if leader is None:
+        return None
+    others = [member.address for member in leader.members if member.role != VOTER]
+    return _GRACE if all(node.address in others for node in waiting) else None

@@ -1,0 +1,184 @@
+"""A command needs few connections, and an old one tells the same as a new one would. Proxies are the referees."""
+
+from __future__ import annotations
+
+from math import inf
+from time import sleep
+
+import pytest
+
+from dqshell.cluster.leadership.handover import hand_over
+from dqshell.cluster.leadership.transfer import plan
+from dqshell.cluster.membership.administrator import Administrator
+from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status import kept_connections
+from dqshell.cluster.status.kept_connections import borrow, reusing_connections
+from dqshell.cluster.status.probe import look
+from dqshell.cluster.status.survey import survey
+from dqshell.cluster.status.target import Target
+from dqshell.driver import Connection, Listener, Network
+from dqshell.driver.quirks.releases import identify
+from dqshell.errors import NodeUnreachable, OutcomeUnknown
+from dqshell.system.deadline import Deadline
+from dqshell.wire.messages import Describe
+from tests.aftermath.client import Client
+from tests.cli.program import within
+from tests.cluster.test_change import pause_and_wait
+from tests.driver.nodes import leader_of
+from tests.driver.proxy import Cut, Wire, through
+from tests.driver.simulated import Told
+from tests.facts import Facts
+from tests.limits import AT_ONCE
+
+
+@pytest.fixture
+def proxies(cluster):
+    with through(cluster.addresses) as proxies:
+        yield proxies
+
+
+@pytest.fixture
+def wires(proxies, monkeypatch):
+    """All connections that the proxies have accepted."""
+    accepted, start = [], Wire.start
+    monkeypatch.setattr(Wire, "start", lambda wire: accepted.append(wire) or start(wire))
+    return accepted
+
+
+@pytest.fixture
+def target(cluster, wires):
+    with reusing_connections(Target(cluster.addresses, Network()), lifetime=inf) as target:
+        yield target
+
+
+@pytest.fixture
+def leader(cluster):
+    return cluster.addresses[leader_of(cluster) - 1]
+
+
+def weight_of(address, network, timeout=None):
+    with borrow(network, address, Connection.describe, timeout) as (_, metadata):
+        return metadata.weight
+
+
+def die_unnoticed(wires, way="rst"):
+    """As after a reboot, whose kernel resets a connection only when something arrives on it."""
+    for wire in wires:
+        wire.arm(Cut("client", 0, way))
+
+
+def test_a_drain_of_the_leader_takes_few_connections_and_closes_them(
+    cluster, leader, database, wires, monkeypatch, tmp_path
+):
+    # A busy machine must not add any.
+    monkeypatch.setattr(kept_connections, "Deadline", lambda _: Deadline(inf))
+    monkeypatch.setattr(kept_connections, "_RETURN", AT_ONCE)
+    with Client(cluster, leader, database) as client:
+        client.execute("CREATE TABLE t (n)")
+    words, state = ("-s", leader, "--yes", leader), str(tmp_path)
+    done = within("drain", *words, XDG_STATE_HOME=state, DQSHELL_DATABASE=database)
+    of_the_drain = len(wires)
+    assert within("undrain", *words, XDG_STATE_HOME=state).code == 0
+    assert done.stdout == Facts("can go down"), done
+    assert of_the_drain <= 13
+    assert len(wires) - of_the_drain == 3
+    assert all(wire.is_closed.wait(AT_ONCE) for wire in wires)
+
+
+def test_a_drain_does_not_count_on_a_voter_that_takes_no_new_connections(
+    cluster, leader, proxies, free_port, monkeypatch, tmp_path
+):
+    drained, other = (address for address in cluster.addresses if address != leader)
+    # In place of the plan, which has no steps.
+    monkeypatch.setattr(Administrator, "perform", lambda *_: setattr(proxies[other], "node", f"127.0.0.1:{free_port}"))
+    done = within("-s", leader, "drain", "--no-proof", drained, XDG_STATE_HOME=str(tmp_path))
+    assert within("-s", leader, "weight", drained, "0").code == 0
+    assert (done.code, done.stderr) == (1, Facts("must not go down")), done
+
+
+def test_an_old_connection_does_not_hide_that_new_ones_fail(leader, proxies, free_port):
+    with reusing_connections(Target([leader], Network()), lifetime=0.05) as target:
+        weight_of(leader, target.network)
+        proxies[leader].node = f"127.0.0.1:{free_port}"
+        sleep(0.06)
+        with pytest.raises(NodeUnreachable):
+            weight_of(leader, target.network)
+
+
+@pytest.mark.parametrize("way", ["rst", "fin", "silence"])
+def test_a_dead_connection_does_not_make_its_node_look_down(target, wires, way):
+    look(target.addresses, target.network)
+    die_unnoticed(wires, way)
+    assert [node.error for node in look(target.addresses, target.network, 1.5).nodes] == [None] * 3
+    assert len(wires) == 6
+
+
+def test_a_dead_connection_leaves_no_change_in_doubt(cluster, target, wires):
+    told = Told()
+    admin = Administrator(target, told, Policy())
+    _, (node, *_) = admin.members()
+    for weight in 7, 0:
+        die_unnoticed(wires)
+        admin.weigh(node, weight)
+        assert weight_of(node.address, cluster.network) == weight
+    assert told.notices == []
+    planned = plan(survey(target, Listener()), None)
+    die_unnoticed(wires)
+    assert hand_over(planned, target) is not None  # so the request was answered
+
+
+def test_a_change_whose_answer_is_lost_is_not_sent_again(target, leader, wires):
+    weight_of(leader, target.network)
+
+    def change():
+        with borrow(target.network, leader, Connection.leader) as (connection, _):
+            wires[0].arm(Cut("server", 0, "rst"))
+            connection.weight(0)
+
+    with pytest.raises(OutcomeUnknown):
+        change()
+    assert len(wires) == 1
+
+
+def test_a_frozen_or_dead_node_is_down_and_a_restarted_one_is_up(fresh_cluster):
+    cluster = fresh_cluster(1)
+    [address] = cluster.addresses
+    with reusing_connections(Target([address], Network()), lifetime=inf) as target:
+        weight_of(address, target.network)
+        pause_and_wait(cluster, [1])
+        with pytest.raises(NodeUnreachable):
+            weight_of(address, target.network, 0.1)
+        cluster.resume(1)  # now it sends the answers that nobody waits for
+        with borrow(target.network, address, Connection.leader) as (connection, _):
+            connection.weight(7)
+        assert weight_of(address, target.network) == 7
+        cluster.kill(1)
+        cluster.start(1)
+        assert weight_of(address, target.network) == 0
+        cluster.kill(1)
+        with pytest.raises(NodeUnreachable):
+            weight_of(address, target.network)
+
+
+@pytest.mark.parametrize("use", ["a database", "an unread answer"])
+def test_a_connection_that_is_not_as_new_is_closed(target, leader, database, wires, use):
+    with borrow(target.network, leader, Connection.leader) as (connection, _):
+        if use == "a database":
+            connection.open(database)
+        else:
+            connection.foresee((Describe(), 0))
+    assert wires[0].is_closed.wait(AT_ONCE)
+
+
+def test_a_connection_in_use_is_not_lent_again(target, leader, wires):
+    with borrow(target.network, leader, Connection.leader):
+        weight_of(leader, target.network)
+    assert len(wires) == 2
+
+
+def test_the_release_is_asked_for_once_on_a_connection(target, leader, wires):
+    with target.network.connect(leader) as connection:
+        release = identify(connection)
+        wires[0].arm()
+        assert identify(connection) is release
+        assert wires[0].passed["client"] == 0
