@@ -2,6 +2,8 @@
 
 Run it by `./dev bench round_trips`, as root: the clients are in a network namespace of their own, where proxies stand
 for the nodes, and pass everything on 0.1 s later. Connecting costs a round trip, too. The nodes are near each other.
+
+A drain of the leader is timed at 20 ms for a round trip, beside an earlier release. The proxies count its connections.
 """
 
 from __future__ import annotations
@@ -16,17 +18,23 @@ import threading
 from collections import deque
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 from typing import TYPE_CHECKING
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
+from tests.aftermath.client import Client
+from tests.cli.program import ROOT
 from tests.conftest import reserved_ports
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 DELAY = 0.1  # seconds in each direction, so that a busy machine hardly matters
+DRAIN_DELAY = 0.01
+RELEASE = "ec9dea1"
 RUNS = 5
 NAMESPACE = f"dqshell-far-{os.getpid()}"
 
@@ -39,6 +47,7 @@ class Far:
     def __init__(self, address: str) -> None:
         host, port = address.rsplit(":", 1)
         self._node = host, int(port)
+        self.accepted = 0
         with inside():
             self._listener = socket.create_server(self._node)
         threading.Thread(target=self._accept, daemon=True).start()
@@ -46,6 +55,7 @@ class Far:
     def _accept(self) -> None:
         while True:
             client = self._listener.accept()[0]
+            self.accepted += 1
             server = socket.create_connection(self._node)
             for sock in client, server:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -128,8 +138,37 @@ def commands(addresses: Sequence[str], more: Sequence[str]) -> Iterator[tuple[st
         yield "INSERT by go-dqlite's shell", ["dqlite", "-s", every, "demo", "INSERT INTO t VALUES (1)"], ""
 
 
+def drain(tree: Path, cluster: Sandbox, proxies: Sequence[Far], more: Sequence[str]) -> tuple[int, float]:
+    """The connections and seconds of a drain by the dqshell in `tree`, which has yet to look for the database."""
+    with Client(cluster, cluster.addresses[0]) as client:
+        leader = client.leader()
+    with TemporaryDirectory() as home:
+        shell = ["env", "-C", str(tree), f"XDG_STATE_HOME={home}", f"XDG_CACHE_HOME={home}", "DQSHELL_DATABASE=demo"]
+        shell += [sys.executable, "-m", "dqshell", *more, "-s", ",".join(cluster.addresses)]
+        before = sum(proxy.accepted for proxy in proxies)
+        took = seconds([*shell, "drain", "--yes", leader])
+        connections = sum(proxy.accepted for proxy in proxies) - before
+        seconds([*shell, "weight", leader, "0"])
+    return connections, took
+
+
+def compare_drains(release: Path, cluster: Sandbox, proxies: Sequence[Far], more: Sequence[str]) -> None:
+    Far.delay = DRAIN_DELAY
+    runs = [(*drain(ROOT, cluster, proxies, more), *drain(release, cluster, proxies, more)) for _ in range(RUNS)]
+    count, took, old_count, old_took = map(median, zip(*runs, strict=True))
+    what = "drain, TLS" if more else "drain"
+    print(f"{what + ', connections':34} {count:5}, {RELEASE} {old_count}")
+    print(
+        f"{what + ', at 20 ms':34} {took:5.2f} s, {RELEASE} {old_took:.2f} s, ratio {took / old_took:.2f}", flush=True
+    )
+
+
 def main() -> None:
     with ExitStack() as stack:
+        release = Path(stack.enter_context(TemporaryDirectory()))
+        archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
+        subprocess.run(["tar", "-x"], input=archive, cwd=release, check=True)
+        subprocess.run([sys.executable, "-m", "compileall", "-q", release], check=True)
         subprocess.run(["ip", "netns", "add", NAMESPACE], check=True)
         stack.callback(subprocess.run, ["ip", "netns", "del", NAMESPACE], check=False)
         subprocess.run(["ip", "-n", NAMESPACE, "link", "set", "lo", "up"], check=True)
@@ -138,11 +177,11 @@ def main() -> None:
             cluster = stack.enter_context(Sandbox.private(3, port=port, latency_ms=300, tls=tls))
             with Session(cluster.addresses, "demo", network=cluster.network, create=True) as session:
                 session.run("CREATE TABLE t (n)")
-            for address in cluster.addresses:
-                Far(address)
+            proxies = [Far(address) for address in cluster.addresses]
             more = ("--cert", str(cluster.cert), "--key", str(cluster.key)) if tls else ()
             for what, command, text in commands(cluster.addresses, more):
                 print(f"{what + ', TLS' * tls:34} {round_trips(command, text):5.1f} round trips", flush=True)
+            compare_drains(release, cluster, proxies, more)
 
 
 if __name__ == "__main__":
