@@ -9,7 +9,6 @@ import os
 from array import array
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from time import monotonic
 
 from ..cluster.readiness.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
 from ..cluster.status.target import Target
@@ -27,6 +26,7 @@ from ..storage.header import page_count, page_size
 from ..storage.pages import read_wal
 from ..storage.source import ByteSource
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
+from ..system.deadline import Deadline
 from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
 from .evidence import HOLE, Evidence, Mark, Verdict
@@ -118,7 +118,7 @@ class Comparison:
         A node that lags behind has `wait` seconds to catch up. Raises Error if the leader cannot be asked, or has no
         such database.
         """
-        end = monotonic() + self._target.wait
+        deadline = Deadline(self._target.wait)
         while True:
             if not self._leader.is_valid():
                 self._leader.close()
@@ -128,12 +128,12 @@ class Comparison:
                 result.node = self._first_leader
             try:
                 with closing(_NodeCopy()) as node, closing(_NodeCopy()) as leader:
-                    was_ready = self._compare(result, node, leader, end)
+                    was_ready = self._compare(result, node, leader, deadline)
                 if was_ready or result.state != SAME:
                     return result
                 # A node that has just started writes pages from its own log, which may be damaged, and that has cleared
                 # them. So it is compared again, now that it has applied that log.
-                if monotonic() >= end:
+                if deadline.has_passed:
                     result.state, result.problem = BEHIND, "it was still catching up"
                     return result
             except _NotCopied as error:
@@ -142,11 +142,11 @@ class Comparison:
             except (Interrupted, NoLeader, ProgrammingError):
                 raise
             except DatabaseError as error:  # of the leader, which may have lost the leadership
-                if monotonic() >= end or not may_ask_another(error):
+                if deadline.has_passed or not may_ask_another(error):
                     raise
             sleep(_PAUSE)
 
-    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, end: float) -> bool:
+    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, deadline: Deadline) -> bool:
         """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
         address = result.node
         has_leader = self._copy_node(address, node, leader)
@@ -156,7 +156,7 @@ class Comparison:
         why_no_mark = ""
         while not evidence.is_same:
             self._look(address, node, leader, evidence, pause)
-            time_left = end - monotonic()
+            time_left = deadline.left
             verdict = evidence.verdict(is_time_over=time_left <= 0)
             if verdict is Verdict.NEEDS_MARK:
                 mark, why_no_mark = self._write_mark(address, node, _may_overwrite_first_page(evidence, node, leader))

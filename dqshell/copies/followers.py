@@ -11,11 +11,10 @@ stand-by gives no such sign, and is only given the time.
 
 from __future__ import annotations
 
-from time import monotonic
-
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
 from ..driver.quirks.shrinking import CHECKPOINT, Shape
 from ..errors import Abandoned, DatabaseError, Interrupted
+from ..system.deadline import Deadline
 from ..system.interrupts import sleep
 
 ELECTION_TIMEOUT = 7.0  # seconds; dqlite's default is between 3 and 6, and is checked twice a second
@@ -53,22 +52,22 @@ class Followers:
 
     def __init__(self, listener: Listener | None = None) -> None:
         self._listener = listener or Listener()
-        self._safe_since: dict[tuple[str, int], float] = {}  # by database and schema version, which a VACUUM raises
+        self._deadlines: dict[tuple[str, int], Deadline] = {}  # by database and schema version, which a VACUUM raises
 
     def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
         """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
-        if not self._safe_since:
+        if not self._deadlines:
             self._listener.notice(
                 f"not checked: whether a follower lags behind a VACUUM of {database!r}; a copy could crash such a node"
             )
-        end = self._safe_since.setdefault((database, shape.schema_version), monotonic()) + ELECTION_TIMEOUT
+        deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT))
         if shape.pages >= _FAR_BEYOND:
             return True
         try:
             while leader_for(follower):
-                if monotonic() >= end:
+                if deadline.has_passed:
                     return True
-                self._listener.waiting(f"giving {follower.address} {end - monotonic():.0f} s to catch up")
+                self._listener.waiting(f"giving {follower.address} {deadline.left:.0f} s to catch up")
                 sleep(_POLL)
             return False
         finally:

@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import groupby, islice
 from operator import attrgetter
-from time import monotonic, time
+from time import time
 
+from ..system.deadline import Deadline
 from ..system.interrupts import sleep
 from .changes import writer
 from .clock import nearest_tick
@@ -92,7 +93,7 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
 
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
-    begun = monotonic()
+    watched = Deadline(_WATCHED)
     compaction = Compaction(0, 0, None)
     if has_revisions:
         compaction = compaction_of(kine.query)
@@ -105,8 +106,8 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
         usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
         usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
     if usage.rate is None and is_running:  # no lease tells it, so count the writes ourselves
-        sleep(max(begun + _WATCHED - monotonic(), 0.0))
-        usage.rate = (kine.revision() - usage.compaction.revision) / (monotonic() - begun)
+        sleep(watched.left)
+        usage.rate = (kine.revision() - usage.compaction.revision) / watched.elapsed
     progress("")
     return usage
 

@@ -6,7 +6,7 @@ import os
 import platform
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
-from time import gmtime, monotonic, strftime
+from time import gmtime, strftime
 
 from .. import __version__
 from ..cluster.status.health import Health
@@ -25,6 +25,7 @@ from ..past.lines import lines_of
 from ..past.log import open_log
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.installed import installed_version
+from ..system.deadline import Deadline
 from ..system.shell_command import shell_command
 from ..version import commit
 from ..wording import readable_size
@@ -51,7 +52,7 @@ class Report:
     def __init__(self, context: Context, directory: str | None) -> None:
         self._context = context
         self._directory = directory
-        self._begun = monotonic()
+        self._deadline = Deadline(_TIME_LIMIT)
 
     def page(self, anonymous: bool) -> list[str]:
         """The lines of the page. If it is `anonymous`, it has no addresses, names of members, or paths."""
@@ -100,10 +101,6 @@ class Report:
             addresses += [member.address for member in node.members]
         hosts = (address.rpartition(":")[0].strip("[]") or address for address in addresses if address)
         return list(dict.fromkeys([*hosts, *findings.named]))
-
-    @property
-    def _is_late(self) -> bool:
-        return monotonic() - self._begun > _TIME_LIMIT
 
     @cached_property
     def _view(self) -> View:
@@ -201,7 +198,7 @@ class Report:
         if not names:
             yield "No database is known. Servers do not list them; name one with DQSHELL_DATABASE."
         for name in names:
-            if self._is_late:
+            if self._deadline.has_passed:
                 yield f"- {_escaped(name)}: not asked, for lack of time"
                 continue
             try:
@@ -233,7 +230,7 @@ class Report:
     def _data_directory(self) -> Lines:
         with find_data(self._directories()) as places:
             for place in places:
-                if _too_large(place) or self._is_late:
+                if _too_large(place) or self._deadline.has_passed:
                     command = shell_command("dqshell", "inspect", "DIR")
                     yield f"- {_escaped(place.shown)}: not read, for lack of time; `{command}` does it"
                     continue

@@ -18,6 +18,7 @@ from ..driver.routing.stale_reads import VOTER_TIMEOUT
 from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
 from ..sql.executor import outdated
+from ..system.deadline import Deadline
 from ..system.interrupts import look
 from ..system.threads import Inbox, start_thread
 from .catalog import SchemaNames, fetch
@@ -127,11 +128,11 @@ class SessionKeeper:
     def using(self, waiting: Callable[[str], object] = str) -> Iterator[None]:
         """Reserve the session. `waiting` is called if that takes a moment. Raises Cancelled."""
         look()
-        begun = monotonic()
+        moment = Deadline(0.3)
         try:
             while not self._lock.acquire(timeout=0.05):  # an interrupt cannot end this wait, so it is short
                 look()
-                if monotonic() - begun > 0.3:
+                if moment.has_passed:
                     waiting("connecting")
         finally:
             waiting("")

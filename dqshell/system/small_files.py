@@ -9,9 +9,9 @@ import errno
 import os
 import stat
 from select import POLLIN
-from time import monotonic
 
-from .interrupts import sleep, wait
+from .deadline import Deadline
+from .interrupts import wait
 
 LIMIT = 1 << 20  # bytes
 YAML = 1 << 17  # bytes; parsing a megabyte takes ten seconds
@@ -28,16 +28,14 @@ def read(path: str | os.PathLike[str], limit: int = LIMIT) -> bytes:
         if os.fstat(descriptor).st_size > limit:
             raise _too_large(limit)
         data = bytearray()
-        begun = monotonic()
+        deadline = Deadline(_NO_WRITER)
         while len(data) <= limit:
             piece = _read_piece(descriptor)
             if piece:
                 data += piece
             elif data or not stat.S_ISFIFO(os.fstat(descriptor).st_mode):
                 return bytes(data)
-            elif monotonic() - begun < _NO_WRITER:  # a pipe reads as empty until its writer has opened it
-                sleep(0.01)
-            else:
+            elif not deadline.pause(0.01):  # a pipe reads as empty until its writer has opened it
                 raise OSError(errno.ETIMEDOUT, "this pipe has no writer")
         raise _too_large(limit)
     finally:

@@ -7,7 +7,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
-from time import monotonic, time
+from time import time
 from typing import NoReturn
 
 import click
@@ -26,6 +26,7 @@ from ...output.console import Console
 from ...past.reach import shown_time
 from ...render.values import sanitize
 from ...system.atomic_file import explained
+from ...system.deadline import Deadline
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import counted, readable_size
@@ -115,7 +116,7 @@ def _archive_regularly(
     """Copy what is new `every` so many seconds, until the user stops it. Raises InterfaceError."""
     seen: object = None
     while True:
-        begun = monotonic()
+        next_run = Deadline(every)
         try:
             state = _directory_state(directory)
             if state is None or state != seen:
@@ -128,7 +129,7 @@ def _archive_regularly(
         except Error as error:  # the next attempt follows
             console.error(error)
         console.flush()
-        sleep(max(begun + every - monotonic(), 0.0))
+        sleep(next_run.left)
 
 
 def _archive(console: Console, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:

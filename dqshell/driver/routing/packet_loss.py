@@ -12,10 +12,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from time import monotonic
 
 from ...errors import Error, NoAnswer, NodeUnreachable
 from ...sqltext.statement import Statement
+from ...system.deadline import Deadline
 from ...system.interrupts import sleep
 from ...system.log import Logger
 from ...wire.messages import Open, QuerySql
@@ -108,10 +108,10 @@ class _SecondLook:
         """Whether the server closes a connection that we have ended. A frozen one accepts it, and does nothing."""
         if self.awaited.endpoint is None:
             return False
-        end = monotonic() + _GRACE
+        deadline = Deadline(_GRACE)
         with suppress(OSError), socket.create_connection(self.awaited.endpoint, _GRACE) as sock:
             sock.shutdown(socket.SHUT_WR)
-            while monotonic() < end:
+            while not deadline.has_passed:
                 if not sock.recv(256):
                     return True
         return False

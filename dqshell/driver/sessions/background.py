@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from ...errors import Cancelled, Error, Interrupted, reason_of
+from ...system.deadline import Deadline
 from ...system.interrupts import note
 from ...system.log import Logger
 from ...system.threads import start_thread
@@ -104,9 +105,9 @@ class Keeper:
 
     def _read_to_end(self, pages: Iterator[Page]) -> None:
         link = self._state.link
-        end = monotonic() + link.limits.discard
+        deadline = Deadline(link.limits.discard)
         for _ in pages:
-            if monotonic() > end and link.connection is not None and link.connection.cleanup is not None:
+            if deadline.has_passed and link.connection is not None and link.connection.cleanup is not None:
                 link.connection.cleanup.overdue = link.connection.requests
                 return
 

@@ -16,7 +16,8 @@ from time import monotonic
 from typing import Any
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
-from ...system.interrupts import sleep, wait
+from ...system.deadline import Deadline
+from ...system.interrupts import wait
 from ...system.log import Logger
 from ...system.threads import Inbox
 from .stream import Stream
@@ -144,14 +145,13 @@ def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:
 
 def _connect_socket(family: int, sockaddr: Any, timeout: float) -> socket.socket:
     """Connect without blocking. Raises OSError, Cancelled."""
-    end = monotonic() + timeout
+    deadline = Deadline(timeout)
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:
         sock.setblocking(False)
         while (code := sock.connect_ex(sockaddr)) == errno.EAGAIN:  # the queue of a unix socket is full
-            if monotonic() >= end:
+            if not deadline.pause(0.01):
                 raise TimeoutError
-            sleep(0.01)
         if code == errno.EINPROGRESS:
             if not wait(sock.fileno(), POLLOUT, timeout):
                 raise TimeoutError

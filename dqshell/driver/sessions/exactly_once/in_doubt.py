@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from time import localtime, monotonic, strftime
+from time import localtime, strftime
 from typing import TYPE_CHECKING
 
 from ....errors import (
@@ -15,6 +15,7 @@ from ....errors import (
     Refused,
     how_to_find_out,
 )
+from ....system.deadline import Deadline
 from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....system.shell_command import shell_command
@@ -84,18 +85,18 @@ class Doubts:
         Raises Error if time runs out; the doubt is remembered.
         """
         self.keep(doubt)
-        deadline = monotonic() + self._limits.wait
+        deadline = Deadline(self._limits.wait)
         pause = 0.005
         while True:
             connection = connect()
-            left = max(deadline - monotonic(), pause)
+            left = max(deadline.left, pause)
             try:
                 fate = doubt.token.settle(connection, ReplyTimeout(self._link, left))
             except OperationalError as error:
                 _log.debug("claiming the commit token on %s failed: %s", connection.address, error.for_log)
                 if not isinstance(error, Busy):
                     self._link.drop(f"{error.node}: {error.message}")
-                if monotonic() + pause >= deadline:
+                if deadline.left <= pause:
                     raise
                 if isinstance(error, Busy):
                     self._listener.waiting("a transaction is still open, perhaps the one in doubt: waiting for its end")
@@ -110,7 +111,7 @@ class Doubts:
         if not self._has_looked:
             self._has_looked = True
             self._read_journal()
-        deadline = monotonic() + _MOMENT
+        deadline = Deadline(_MOMENT)
         for doubt in list(self._kept):
             if doubt is present or connection.closed:
                 continue
@@ -148,7 +149,7 @@ class Doubts:
                 self._kept.append(doubt)
 
 
-def _settle_by(deadline: float, doubt: Doubt, connection: Connection, reply_timeout: ReplyTimeout) -> Fate | None:
+def _settle_by(deadline: Deadline, doubt: Doubt, connection: Connection, reply_timeout: ReplyTimeout) -> Fate | None:
     """Try to settle a doubt until `deadline`. Returns None if it cannot be settled now.
 
     A busy server is asked again, because it may be about to commit or roll back the transaction.
@@ -157,7 +158,7 @@ def _settle_by(deadline: float, doubt: Doubt, connection: Connection, reply_time
         try:
             return doubt.token.settle(connection, reply_timeout)
         except Busy:
-            if monotonic() >= deadline:
+            if deadline.has_passed:
                 return None
             sleep(0.01)
         except DatabaseError:
