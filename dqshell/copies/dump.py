@@ -52,7 +52,7 @@ from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.interrupts import sleep
 from ..system.log import Logger
-from ..system.progress import PREPARING, ReportProgress
+from ..system.progress import PREPARING, ReportProgress, Throttle
 from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
 from ..wording import readable_size
@@ -61,7 +61,6 @@ from .followers import Followers, leader_for
 
 _log = Logger(__name__)
 
-_TELL = 0.1  # seconds between two progress messages
 _PAUSE = 0.1  # seconds before the voters are asked again
 _BUSY = 5  # SQLite's code
 _NO_DATABASE = 1002  # dqlite's code
@@ -236,7 +235,7 @@ class _Copy:
         self._progress = progress
         self._begun = begun
         self._options = options
-        self._told = 0.0  # when the progress was last reported
+        self._throttle = Throttle()
         self._preparing = options.preparing or max(connection.timeout, PREPARING)
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
@@ -419,8 +418,7 @@ class _Copy:
     def _tell(self, done: int, size: int) -> None:
         """Report the progress, but not too often."""
         self._connection.timeout = self._silence
-        if monotonic() - self._told > _TELL:
-            self._told = monotonic()
+        if self._throttle.is_due():
             self._progress(f"copying from {self._connection.address}: {readable_size(done)} of {readable_size(size)}")
 
 

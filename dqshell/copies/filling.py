@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import islice
-from time import monotonic
 
 from ..driver.bulk.batch import MAX_PARAMS, Row
 from ..driver.bulk.insert import Bulk
 from ..sqltext.statement import Statement
+from ..system.progress import Throttle
 from .contents import Contents
 from .restoring_session import RestoringSession
 
 _WIDE_ROWS = 50  # in a batch, if each has more than MAX_PARAMS values
-_PROGRESS_INTERVAL = 0.1  # seconds between two progress messages
 
 
 class Filling:
@@ -29,7 +28,7 @@ class Filling:
         self._session = session
         self._contents = contents
         self._encoding = encoding
-        self._reported_at = 0.0
+        self._throttle = Throttle()
 
     def copy(self, table: str, columns: Sequence[str], prefix: str = "") -> None:
         """Add the rows of a table, whose name has this `prefix` in the database. Raises Error."""
@@ -70,6 +69,5 @@ class Filling:
         for rows in self._contents.rows(table, columns, self._encoding):
             yield from rows
             self.read += len(rows)
-            if monotonic() - self._reported_at > _PROGRESS_INTERVAL and not table.startswith("sqlite_"):
-                self._reported_at = monotonic()
+            if not table.startswith("sqlite_") and self._throttle.is_due():
                 self._session.progress(f"restoring {table}: {self.read} of {self.total} rows")

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import os
 from stat import S_ISREG
-from time import monotonic
 
+from ..system.progress import Throttle
 from .console import Console
 
 _FIRST_AFTER = 1.0  # seconds; shorter work shows no progress
-_INTERVAL = 0.2  # seconds between two updates
 
 
 class ProgressLine:
@@ -21,19 +20,14 @@ class ProgressLine:
         self._unit = unit  # what is counted, such as "statements"
         self._total = total  # the size in bytes; 0 if it is unknown
         self.passed = 0  # bytes to add to the size that `update` is given
-        self._begun = monotonic()
-        self._due = float("inf")  # the time of the next update
-        if console.shows_progress:
-            self._due = self._begun + _FIRST_AFTER
+        self._throttle = Throttle(first=_FIRST_AFTER)
 
     def update(self, size: int, count: int) -> None:
         """Show that `size` bytes and `count` units are done, unless the line was updated a moment ago."""
-        size += self.passed
-        now = monotonic()
-        if now < self._due:
+        if not (self._throttle.is_due() and self._console.shows_progress):
             return
-        self._due = now + _INTERVAL
-        seconds = now - self._begun
+        size += self.passed
+        seconds = self._throttle.elapsed
         done = f"{size / 1e6:,.1f} MB"
         left = ""
         if self._total and size:

@@ -1,8 +1,28 @@
-"""Describe work on a whole database: how long a node may take for it, and how it reports its progress."""
+"""Describe long work: how it reports its progress, and how long a node may take for a whole database."""
 
 from collections.abc import Callable
+from time import monotonic
 
 # Called repeatedly with a description of the progress. The next output replaces it.
 ReportProgress = Callable[[str], object]
 
 PREPARING = 120.0  # seconds for a node to send the first byte, because it copies the whole database first
+
+_INTERVAL = 0.2  # seconds between two reports
+
+
+class Throttle:
+    """Lets work report its progress a few times a second, and not in its `first` seconds."""
+
+    def __init__(self, first: float = 0.0) -> None:
+        self.elapsed = 0.0  # seconds of work, as of the last call of `is_due`
+        self._begun = monotonic()
+        self._due = first
+
+    def is_due(self) -> bool:
+        """Whether to report now. If so, that counts as done."""
+        self.elapsed = monotonic() - self._begun
+        if self.elapsed < self._due:
+            return False
+        self._due = self.elapsed + _INTERVAL
+        return True

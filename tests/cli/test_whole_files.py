@@ -12,7 +12,7 @@ from shutil import which
 
 import pytest
 
-from dqshell.copies import filling, restore
+from dqshell.copies import restore
 from dqshell.copies.sqlite_file import SqliteFile
 from dqshell.driver import Session
 from dqshell.files.importing.first_record import doubt_about_names
@@ -261,7 +261,7 @@ def test_a_restore_does_not_replace_a_database_with_a_longer_name(size, run, dat
 
 
 def test_progress_never_passes_the_total(cluster, database, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", -1)
+    monkeypatch.setattr("dqshell.system.progress._INTERVAL", -1)
     make(f"{tmp_path}/a.db", "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1); ANALYZE")
     told: list[str] = []
     with SqliteFile(f"{tmp_path}/a.db", str) as source, Session(cluster.addresses, database) as session:

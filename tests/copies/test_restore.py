@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies import filling, restore
+from dqshell.copies import restore
 from dqshell.copies.backup import back_up
 from dqshell.copies.dump import dump
 from dqshell.copies.obstacles import check_restorable
@@ -379,7 +379,7 @@ def test_batches_go_on_with_the_next_leader(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", 0.0)  # however fast it is
+    monkeypatch.setattr("dqshell.system.progress._INTERVAL", 0.0)  # however fast it is
     cluster = fresh_cluster()
     path = many_rows(tmp_path / "many.db", 50_000)
     leaders: list[int] = []

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.copies import batches, filling, loading, restore, staging
+from dqshell.copies import batches, loading, restore, staging
 from dqshell.errors import Cancelled, Error
 from dqshell.files.importing.tokens import Tokens
 from tests.aftermath.client import Client
@@ -32,7 +32,7 @@ def node(fresh_cluster, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", -1)
+    monkeypatch.setattr("dqshell.system.progress._INTERVAL", -1)
     for age in "old", "new":
         make(Path(f"{age}.db"), SCHEMA.format(age))
     cluster = fresh_cluster(nodes=1)

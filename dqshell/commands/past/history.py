@@ -7,7 +7,6 @@ from contextlib import closing
 from dataclasses import replace
 from datetime import datetime
 from difflib import get_close_matches
-from time import monotonic
 from typing import Any
 
 import click
@@ -27,6 +26,7 @@ from ...past.times import MINUTES_OR_MONTHS
 from ...products import Product, by_name
 from ...render.json_text import json_of
 from ...sqltext.quoting import fold
+from ...system.progress import Throttle
 from ...system.shell_command import shell_command
 from ...wording import plural
 from ..framework.call import Call
@@ -37,7 +37,7 @@ from .undo import print_undo, read_span
 
 _MOST_NAMED = 10  # entries that cannot be read
 _PROGRESS_AFTER = 1.0  # seconds; a shorter run shows no progress
-_INTERVAL = 0.2  # seconds between two updates
+_PASS_ON_AFTER = 0.2  # seconds until the first rows that were found are passed on
 
 
 @click.command(cls=Command)
@@ -216,19 +216,16 @@ class _Progress:
 
     def __init__(self, console: Console) -> None:
         self._console = console
-        self._begun = monotonic()
-        self._due = self._begun + _INTERVAL
+        self._throttle = Throttle(first=_PASS_ON_AFTER)
 
     def update(self, index: int, first: int, last: int) -> None:
-        now = monotonic()
-        if now < self._due:
+        if not self._throttle.is_due():
             return
-        self._due = now + _INTERVAL
         console = self._console
         console.pausing()  # the next match may be far away
         # JSON ends the line of a row only when the next one comes, so the progress would overwrite that row.
         has_open_line = console.on_terminal and console.settings.mode == "json"
-        if now - self._begun >= _PROGRESS_AFTER and not has_open_line:
+        if self._throttle.elapsed >= _PROGRESS_AFTER and not has_open_line:
             percent = 100 * (index - first) // (last + 1 - first)
             console.progress(f"reading entry {index} of {first} to {last}: {percent}%")
 
