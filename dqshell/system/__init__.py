@@ -1,1 +1,1 @@
-"""What the operating system provides: signals and waiting, threads, streams, files and directories."""
+"""What knows nothing of dqlite: signals and waiting, threads, streams, files and directories, and a sort."""

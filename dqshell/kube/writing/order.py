@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from ...system.ordering import sort_topologically
 from ..resources import NAMESPACES
 from .declared import CLAIMS
 from .references import stem_of
@@ -42,14 +43,16 @@ def _groups(steps: list[Step], names_by_uid: Mapping[str, str]) -> list[Group]:
     # A family is what parents connect. It is named after its first member.
     family_of = _connected(parents_here)
     members: dict[str, Group] = defaultdict(list)
-    for name in _each_after(parents_here):
+    names, _ = sort_topologically(parents_here)
+    for name in names:
         step = by_name[name]
         members[family_of[name]].append(Ordered(step, _needs(step, parents[name])))
 
     earlier_families: dict[str, list[str]] = {family_of[step.name]: [] for step in steps}
     for first, second in _pairs(by_name):
         earlier_families[family_of[second]].append(family_of[first])
-    return [members[family] for family in _each_after(earlier_families)]
+    families, _ = sort_topologically(earlier_families)
+    return [members[family] for family in families]
 
 
 def _parents(step: Step, names_by_uid: Mapping[str, str]) -> list[str]:
@@ -107,24 +110,3 @@ def _connected(links: Mapping[str, list[str]]) -> dict[str, str]:
                 first_of[name] = first
                 waiting += neighbours[name]
     return first_of
-
-
-def _each_after(earlier: Mapping[str, list[str]]) -> list[str]:
-    """Return the names in their order, but each after its earlier ones. Unlike graphlib, this tolerates circles."""
-    ordered: list[str] = []
-    visited: set[str] = set()
-    for start in earlier:
-        if start in visited:
-            continue
-        visited.add(start)
-        path = [(start, iter(earlier[start]))]
-        while path:
-            name, remaining = path[-1]
-            following = next((other for other in remaining if other not in visited), None)
-            if following is None:
-                ordered.append(name)
-                path.pop()
-            else:
-                visited.add(following)
-                path.append((following, iter(earlier[following])))
-    return ordered

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from ...system.ordering import sort_topologically
 from .current_schema import CurrentTable, Reference
 from .rows import UndoneRow
 from .terms import loosely, values_of
@@ -50,7 +51,7 @@ def order_rows(
         if reference.child == reference.parent == table.name:
             for child, parent in _with_holders(rows, reference.columns, new_rows, reference.to, of_before=False):
                 graph[parent].append(child)
-    order, in_circles = _sort_topologically(graph)
+    order, in_circles = sort_topologically(graph)
     return order, [row for row in in_circles if row.before]
 
 
@@ -64,30 +65,6 @@ def _phase(row: UndoneRow) -> int:
     if row.after is not None:
         return 1
     return 2
-
-
-def _sort_topologically(graph: Mapping[UndoneRow, list[UndoneRow]]) -> tuple[list[UndoneRow], list[UndoneRow]]:
-    """Sort rows so that each follows those that it depends on. Also returns the rows at which a circle was broken.
-
-    The search is depth first, with a stack of its own, because a chain may be longer than Python's recursion allows.
-    """
-    # These dicts serve as sets that keep their order.
-    order: dict[UndoneRow, None] = {}
-    aside: dict[UndoneRow, None] = {}
-    for start in graph:
-        if start in order:
-            continue
-        path = {start: iter(graph[start])}
-        while path:
-            row = next(reversed(path))
-            earlier = next(path[row], None)
-            if earlier is None:
-                order[path.popitem()[0]] = None
-            elif earlier in path:  # this closes a circle
-                aside[earlier] = None
-            elif earlier not in order:
-                path[earlier] = iter(graph[earlier])
-    return list(order), list(aside)
 
 
 def _with_holders(
