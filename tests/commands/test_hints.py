@@ -39,7 +39,6 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.framework.operator._taken_back", "--force"),  # `transfer` does not call it
-    ("commands.framework.operator.Operator.show", "--force"),  # likewise: it calls Call.show
 }
 
 
@@ -54,7 +53,6 @@ def may_name(command: str, definition: str, mention: Mention) -> bool:
     return mention.option in options
 
 
-@pytest.mark.slow
 @pytest.mark.slow
 def test_every_option_that_a_message_names_exists() -> None:
     found = [(command, definition, mention) for command in COMMANDS for definition, mention in shown_by(command)]

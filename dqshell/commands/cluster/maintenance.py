@@ -109,7 +109,7 @@ def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) ->
     elif not (plan.steps or operator.dry_run or operator.console.can_confirm):
         declined = "to get one, run this again with --yes"  # a drain without steps asks nothing in a script
     plan = operator.with_quorum_check(plan, node, declined)
-    operator.show(plan)
+    operator.show_plan(plan)
     if node.role == VOTER and operator.is_proven and not needs_check:
         operator.tell(
             f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
@@ -278,7 +278,7 @@ def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> No
     if back.record is not None and not back.node.is_managed:
         _report_changed_roles(operator, back.record, back.plan)
     if back.plan.steps or operator.dry_run:
-        operator.show(back.plan)
+        operator.show_plan(back.plan)
     if back.plan.steps and not plans.may_lend_vote(back.node, back.members):
         operator.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
     for address in back.unaware:

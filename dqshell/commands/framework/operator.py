@@ -81,7 +81,7 @@ class Operator(Administrator):
         self.tell(f"no quorum check ({why}), so it is not proven that the others can commit without {node.address}")
         return plan
 
-    def show(self, plan: Plan) -> None:
+    def show_plan(self, plan: Plan) -> None:
         """Show the plan. Raises Refused if it is dangerous."""
         for line in plan.lines():
             self.tell(line)
@@ -131,7 +131,7 @@ class Operator(Administrator):
 
     def carry_out(self, plan: Plan, question: str) -> bool:
         """Show the plan, ask the question, and perform the plan. Returns False if that was only a dry run."""
-        self.show(plan)
+        self.show_plan(plan)
         if not self.dry_run:
             self.console.confirm(question)
             self.perform(plan)
