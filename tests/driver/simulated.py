@@ -67,6 +67,12 @@ SYNTAX = Fault(Failure(1, "syntax error"))
 CTRL_C = Fault(Cancelled("interrupted"))
 BUG = Fault(ZeroDivisionError())
 
+
+def held_up(*events: object, pages: int = 0) -> Fault:
+    """After so many pages, these things come before the rest: seconds of silence, or answers of faults."""
+    return Fault(list(events), pages=pages)
+
+
 # Python 3.10 does not tell SQLite's codes.
 _CODES = {"is locked": 5, "is full": 13, "NOT NULL": 1299, "UNIQUE": 2067, "FOREIGN KEY": 787, "CHECK": 275}
 
@@ -103,6 +109,10 @@ class Told(Listener):
         self.notices: list[str] = []
         self.warnings: list[str] = []
         self.waits: list[str] = []
+        self.about_idleness: list[str] = []
+
+    def idle(self, message: str) -> None:
+        self.about_idleness.append(message)
 
     def notice(self, message: str) -> None:
         self.notices.append(message)
@@ -119,6 +129,7 @@ class SimulatedCluster:
 
     requests  each SQL text, OPEN and DUMP that was sent, with the node that got it
     down      the nodes that cannot be reached
+    was_cut   a connection was closed while its node had more to send
     """
 
     def __init__(self, directory: Path) -> None:
@@ -128,6 +139,7 @@ class SimulatedCluster:
         self.leader = N1
         self.requests: list[tuple[str, str]] = []
         self.down: set[str] = set()
+        self.was_cut = False
         self.weights: dict[str, int] = {}
         self.clock = Clock()
         self.told = Told()
@@ -215,7 +227,6 @@ class _Stream:
     is_relayed = is_orphaned = False
     if_ended = if_silent = ""
     last_wait = 0.0
-    moment = 0.0  # by how much the last wait would have delayed an interrupt
 
     def __init__(self, cluster: SimulatedCluster, address: str) -> None:
         self.database: sqlite3.Connection | None = None
@@ -224,7 +235,7 @@ class _Stream:
         self._name = ""
         self._is_greeted = False
         self._prepared: list[str] = []
-        self._coming: list[Any] = []  # bytes, or the answer of a Fault
+        self._coming: list[Any] = []  # bytes, seconds of silence, or the answer of a Fault
 
     def send(self, data: memoryview, timeout: float) -> int:
         left = bytes(data)
@@ -237,7 +248,15 @@ class _Stream:
         return len(data)
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
-        self.moment = moment
+        if moment and self._coming[1:] and isinstance(self._coming[0], Cancelled):
+            del self._coming[0]  # the answer follows the interrupt at once
+        if self._coming and isinstance(self._coming[0], (int, float)):
+            self._cluster.clock.elapsed += min(timeout, self._coming[0])
+            self._coming[0] -= timeout
+            if self._coming[0] > 0:
+                raise TimeoutError
+            del self._coming[0]
+            self.last_wait = self._cluster.clock.monotonic()
         first = self._coming[0] if self._coming else SILENCE
         if first is END:
             return 0
@@ -257,6 +276,7 @@ class _Stream:
         return not self.has_news()
 
     def close(self) -> None:
+        self._cluster.was_cut |= any(isinstance(one, bytes) for one in self._coming)
         self._coming = [END]
         if self.database is not None:
             self.database.close()
@@ -278,9 +298,13 @@ class _Stream:
         if fault is None:
             self._coming += self._answer(request)
             return
-        if fault.runs or fault.pages:
-            self._coming += self._answer(request)[: fault.pages]
-        self._coming.append(messages.encode(fault.answer) if isinstance(fault.answer, Failure) else fault.answer)
+        if isinstance(fault.answer, list):
+            frames = self._answer(request)
+            self._coming += [*frames[: fault.pages], *fault.answer, *frames[fault.pages :]]
+        else:
+            if fault.runs or fault.pages:
+                self._coming += self._answer(request)[: fault.pages]
+            self._coming.append(messages.encode(fault.answer) if isinstance(fault.answer, Failure) else fault.answer)
         if fault.deposes:
             cluster.depose()
         fault.then()

@@ -66,8 +66,8 @@ class Campaign:
         for mutant in mutants:
             if mutant.name in equivalent:
                 verdict = Verdict.EQUIVALENT
-            elif mutant.name in killed:
-                verdict = Verdict(killed[mutant.name])
+            elif killed.get(mutant.name) == Verdict.KILLED.value:  # on a busy machine, a test may only seem to hang
+                verdict = Verdict.KILLED
             else:
                 verdict = runner.judge(mutant, module)
             counts[verdict] += 1
@@ -123,8 +123,8 @@ def main() -> int:
     # Killed tests cannot clean up, so all their files go into one directory.
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         tempfile.tempdir = os.environ["TMPDIR"] = directory
-        arguments = ["-qq", "-m", "not slow", "-p", "no:cacheprovider", f"--basetemp={directory}/t", *tests]
-        if code := pytest.main(arguments, plugins=[campaign]):
+        arguments = ["-qq", "-m", "not slow", "-p", "no:cacheprovider", "--assert=plain", f"--basetemp={directory}/t"]
+        if code := pytest.main([*arguments, *tests], plugins=[campaign]):
             return code
     print_table(campaign.counts)
     left = {verdict for row in campaign.counts.values() for verdict in row} - {*NOTICED, Verdict.EQUIVALENT}

@@ -12,9 +12,12 @@ import sys
 import threading
 import time
 import traceback
+from collections import defaultdict
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from enum import Enum
+from importlib import import_module
+from itertools import count
 from multiprocessing import Pipe
 from typing import TYPE_CHECKING, Any
 
@@ -50,7 +53,7 @@ class Baseline:
     index: int
     needs_nodes: bool
     seconds: float
-    lines: set[tuple[str, int]]
+    lines: dict[str, frozenset[int]]  # of each file that it reaches
     kills: int = 0
 
 
@@ -72,16 +75,18 @@ class Runner:
         items = self._items
         with _forked(lambda pipe: self._trace_all(files, pipe)) as pipe:
             results = [pipe.recv() for _ in items]
+            for name in pipe.recv():  # or each fork would import them again
+                import_module(name)
         self._baselines = [one for one in results if one is not None]
         return [item.nodeid for item, result in zip(items, results, strict=True) if result is None]
 
     def _trace_all(self, files: Collection[str], pipe: Connection) -> None:
-        lines: set[tuple[str, int]] = set()
+        lines: defaultdict[str, set[int]] = defaultdict(set)
 
         def trace(frame: FrameType, event: str, argument: object) -> Any:
             if frame.f_code.co_filename not in files:
                 return None
-            lines.add((frame.f_code.co_filename, frame.f_lineno))
+            lines[frame.f_code.co_filename].add(frame.f_lineno)
             return trace
 
         threading.settrace(trace)
@@ -91,7 +96,9 @@ class Runner:
             sys.settrace(trace)
             has_passed = self._passes(index)
             sys.settrace(None)
-            pipe.send(Baseline(index, needs_nodes(item), time.monotonic() - begun, set(lines)) if has_passed else None)
+            reached = {file: frozenset(numbers) for file, numbers in lines.copy().items()}
+            pipe.send(Baseline(index, needs_nodes(item), time.monotonic() - begun, reached) if has_passed else None)
+        pipe.send([name for name in sys.modules if name.startswith("dqshell.")])
 
     def judge(self, mutant: Mutant, module: ModuleType) -> Verdict:
         tests = self._tests_for(mutant, str(module.__file__))
@@ -110,13 +117,18 @@ class Runner:
         return Verdict.SURVIVED
 
     def _tests_for(self, mutant: Mutant, file: str) -> list[Baseline]:
-        """The tests that reach the mutant. Those come first that are quick, and have killed others."""
-        lines = {(file, line) for line in mutant.lines}
+        """The tests that reach the mutant. Those come first that are quick, and have killed others.
+
+        Tests that run the same lines of the file mostly notice the same, so such groups take turns.
+        """
+        lines = mutant.lines
+        tests = [test for test in self._baselines if file in test.lines]
         if lines:
-            tests = [test for test in self._baselines if not lines.isdisjoint(test.lines)]
-        else:
-            tests = [test for test in self._baselines if any(name == file for name, _ in test.lines)]
-        return sorted(tests, key=lambda t: (t.needs_nodes, t is not self._last_killer, t.seconds / (1 + t.kills) ** 2))
+            tests = [test for test in tests if not test.lines[file].isdisjoint(lines)]
+        tests.sort(key=lambda test: (test is not self._last_killer, test.seconds / (1 + test.kills) ** 2))
+        groups: defaultdict[frozenset[int], Iterator[int]] = defaultdict(count)
+        turns = {test.index: next(groups[test.lines[file]]) for test in tests}
+        return sorted(tests, key=lambda test: (test.needs_nodes, turns[test.index]))
 
     def _try(self, mutant: Mutant, module: ModuleType, tests: list[Baseline], pipe: Connection) -> None:
         inject(mutant, module)

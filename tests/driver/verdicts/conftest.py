@@ -4,8 +4,9 @@ import pytest
 
 from dqshell.driver import Network
 from tests.driver.simulated import sim
+from tests.driver.verdicts.threads import threads
 
-__all__ = ["no_search_for_lost_packets", "sim"]
+__all__ = ["no_search_for_lost_packets", "sim", "threads"]
 
 
 @pytest.fixture(autouse=True)

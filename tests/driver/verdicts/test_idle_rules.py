@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from weakref import ref
 
 import pytest
 
 from dqshell.driver import DatabaseConnection, Limits
+from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions import background, idle_timeout
 from dqshell.driver.sessions.other_writers import OtherWriters
-from dqshell.errors import DatabaseError, TransactionLost
-from tests.driver.simulated import CRASH, NEWEST, OLDEST
+from dqshell.errors import BusySnapshot, DatabaseError, TransactionLost
+from tests.driver.simulated import CRASH, N1, NEWEST, OLDEST, SYNTAX
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.facts import Facts
 
 WITHOUT_CHANGES = [SELECT, "SELEC 1", "DELETE FROM missing", "PRAGMA foreign_keys=ON"]
 WITHOUT_LOCK = ["DROP TABLE IF EXISTS missing", "CREATE TEMP TABLE u (a); INSERT INTO u VALUES (1)"]
@@ -132,10 +135,12 @@ def test_values_are_still_checked_after_the_transaction_has_begun_again(idler):
     assert "BOOLEAN" in failure(idler.session, "INSERT INTO u VALUES ('maybe')").message
 
 
-def test_a_transaction_whose_rollback_fails_is_lost(idler):
+@pytest.mark.parametrize("fault", [CRASH, SYNTAX])
+def test_a_transaction_whose_rollback_fails_is_lost(idler, fault):
     idler.begin(limit=5)
-    idler.sim.fail("ROLLBACK", CRASH)
+    idler.sim.fail("ROLLBACK", fault)
     assert (idler.lasts(5), type(failure(idler.session, SELECT))) == (False, TransactionLost)
+    assert Facts("begins again") not in idler.sim.told.about_idleness
 
 
 @pytest.mark.parametrize("through", ["cursor", "pages"])
@@ -148,3 +153,155 @@ def test_fetching_is_not_idleness(idler, through):
     for _ in rows:
         assert idler.lasts(4)
     assert not idler.lasts(7)
+
+
+def test_a_transaction_is_not_ended_in_the_middle_of_a_result(idler):
+    idler.sim.kind = OLDEST
+    idler.begin(limit=5)
+    result = idler.session.run(MANY_ROWS)
+    assert (idler.lasts(9), len(result.fetchall()), idler.sim.told.about_idleness) == (True, 700, [])
+
+
+@pytest.mark.parametrize(
+    ("kind", "script", "harm", "then"),
+    [
+        (NEWEST, INSERT, "other writers", "Run BEGIN again"),
+        (NEWEST, "DELETE FROM missing", "crash", "begins again"),
+        (OLDEST, SELECT, "old data", "begins again"),
+    ],
+)
+def test_each_pause_gets_a_warning_after_a_third_of_the_limit(idler, kind, script, harm, then):
+    idler.sim.kind, told, warning = kind, idler.sim.told.about_idleness, Facts(harm, "12 s")
+    idler.begin(script, limit=12, is_attended=True)
+    assert (idler.lasts(2), told) == (True, [])
+    assert (idler.lasts(1), told) == (True, [warning])
+    idler.session.run(SELECT)
+    assert (idler.lasts(12), told) == (False, [warning, warning, Facts("rolled back", "12 s", then)])
+
+
+def test_time_alone_ends_no_transaction_with_changes_at_the_prompt(idler):
+    idler.begin("CREATE TABLE u (a)", is_attended=True)
+    assert idler.lasts(100)
+
+
+def test_a_database_that_does_not_exist_has_no_transaction_to_end(sim, threads, tmp_path):
+    sim.kind = NEWEST
+    known = Databases(str(tmp_path / "known"))
+    with sim.session(create=None, databases=known, limits=Limits(idle=1)).elsewhere("missing") as session:
+        session.run("BEGIN")
+        assert (session.is_missing(), threads.asleep) == (True, {})
+
+
+@pytest.mark.parametrize(
+    ("script", "limit", "is_watched"),
+    [([SELECT], 0.5, False), (["BEGIN", SELECT], 0, False), (["BEGIN", SELECT], 0.5, True)],
+)
+@pytest.mark.parametrize("is_closed", [False, True])
+def test_a_thread_lives_only_while_there_is_something_to_end(sim, threads, script, limit, is_watched, is_closed):
+    session = sim.session(*script, limits=Limits(idle=limit))
+    assert bool(threads.asleep) == is_watched
+    if is_closed:
+        session.close()
+        session.keeper.idle.act()  # as a thread does that was started just before
+    threads.run_for(0.7)
+    assert (threads.asleep, sim.count("ROLLBACK")) == ({}, is_watched and not is_closed)
+
+
+# Other writers.
+
+
+def test_a_short_transaction_is_not_watched_and_a_short_pause_ends_none(idler):
+    session = idler.sim.session("BEGIN", SELECT, limits=Limits())
+    idle = session.keeper.idle
+    for count in 0, 1:
+        idler.sim.clock.sleep(0.125)
+        idle.watch_others()
+        assert len(idler.watched) == count
+    idler.watched[0].write_much = True
+    session.run(SELECT)
+    for count in 0, 1:
+        idler.sim.clock.sleep(0.125)
+        idle.act()
+        assert idler.sim.count("ROLLBACK") == count
+
+
+@pytest.mark.parametrize("sql", [INSERT, "COMMIT"])
+def test_the_second_connection_is_given_up_with_the_danger(idler, sql):
+    idler.begin()
+    others = ref(idler.watched.pop())
+    idler.session.run(sql)
+    if sql == INSERT:
+        idler.lasts(1)
+    assert others() is None
+
+
+def test_a_transaction_that_has_begun_again_is_watched_again(idler):
+    idler.begin()
+    for _ in range(2):
+        assert not idler.lasts(2, commits_every=1, growth=4000)
+        idler.session.run(SELECT)
+        idler.session.keeper.idle.act()
+
+
+@pytest.mark.parametrize("change", ["setting", "transaction"])
+def test_a_danger_that_was_seen_does_not_outlast_a_change(idler, change):
+    idler.begin()
+    session, idler.watched[0].write_much = idler.session, True
+    if change == "setting":
+        session.limits.idle = 0
+    else:
+        session.close()
+        session.run("BEGIN")
+        session.run(SELECT)
+    idler.sim.clock.sleep(1)
+    session.keeper.idle.act()
+    assert (idler.sim.count("ROLLBACK"), idler.lasts(2, commits_every=1, growth=4000)) == (0, change == "setting")
+
+
+@pytest.mark.parametrize(
+    ("sizes", "much", "steadily"),
+    [([1, 4000, 1], False, False), ([1, 4000, 1, 2], True, False), ([499] * 6, False, False), ([500] * 6, False, True)],
+)
+def test_what_counts_as_much_and_as_steady(sizes, much, steadily):
+    others = OtherWriters()
+    for version, pages in enumerate(sizes):
+        others.see(2.5 * version, version, pages)
+    assert (others.write_much, others.write_steadily) == (much, steadily)
+
+
+# After the snapshot was given up, and somebody has written.
+
+
+@pytest.fixture
+def outdated(idler):
+    idler.begin(f"SAVEPOINT a; {SELECT}", limit=2)
+    assert not idler.lasts(1)
+    idler.sim.sqlite.execute(INSERT)
+    return idler.session
+
+
+@pytest.mark.parametrize("script", [["COMMIT"], ["ROLLBACK"], ["ROLLBACK TO a", "RELEASE a", "COMMIT"]])
+def test_it_can_be_ended_and_the_next_one_sees_the_write(sim, outdated, script):
+    for sql in *script, "BEGIN":
+        outdated.run(sql)
+    assert (outdated.run(SELECT).fetchall(), sim.told.notices) == ([(1,)], [])
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"), [(SELECT, (TransactionLost, None, None)), ("DELETE FROM t", (BusySnapshot, 517, N1))]
+)
+def test_it_can_neither_read_nor_write(sim, outdated, sql, expected):
+    error = failure(outdated, sql)
+    assert (type(error), error.code, error.node) == expected
+    assert (sim.is_locked, failure(outdated, "COMMIT").message, sim.rows) == (False, Facts("idle_timeout"), [1])
+
+
+def test_a_snapshot_that_was_given_up_ends_with_its_session(sim):
+    session = sim.session(SELECT)
+    sim.sqlite.execute(INSERT)
+    session.run("BEGIN")
+    session.run(SELECT)
+    session.keeper.idle.release("it was idle")
+    session.close()
+    session.run("BEGIN")
+    assert session.run(SELECT).fetchall() == [(1,)]

@@ -9,8 +9,9 @@ import pytest
 from dqshell import errors
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import DatabaseConnection
-from dqshell.errors import ExitCode, Outcome, TransactionLost
-from tests.driver.simulated import BUSY, CTRL_C, LEADERSHIP_LOST, NEWEST, NOT_LEADER, SYNTAX
+from dqshell.errors import Effect, ExitCode, Outcome, TransactionLost
+from dqshell.wire.messages import Failure
+from tests.driver.simulated import BUSY, CTRL_C, LEADERSHIP_LOST, NEWEST, NOT_LEADER, SYNTAX, Fault
 from tests.driver.verdicts.test_failures import INSERT, OTHER_INSERT, SELECT, failure
 from tests.facts import Facts
 from tests.memory import console
@@ -102,6 +103,65 @@ def test_executemany_applies_nothing_if_its_transaction_ends_between_two_rows(si
     assert (sim.rows, connection.session.transaction.is_lost) == ([], end == "idle")
 
 
+def lost_session(sim, how):
+    """Its transaction began with SAVEPOINT a. An earlier one of that name had to be tried twice."""
+    session = sim.session()
+    session.limits.busy = 0
+    sim.fail("SAVEPOINT", BUSY)
+    failure(session, "SAVEPOINT a")
+    if how == "locked":
+        return session
+    session.run("SAVEPOINT a")
+    session.run(INSERT)
+    if how == "idle":
+        expire(session)
+    elif how == "forked":
+        session.transaction.forked()
+        session.disconnect(how)
+    elif how == "cut":
+        session.disconnect(how)
+    elif how == "full":
+        sim.fail(OTHER_INSERT, Fault(Failure(13, "disk is full"), then=sim.streams[-1].database.rollback))
+        failure(session, OTHER_INSERT)
+    else:  # as --transaction does it
+        session.run("ROLLBACK")
+        session.transaction.was_undone(how)
+    return session
+
+
+@pytest.mark.parametrize("how", ["locked", "idle", "forked", "cut", "full", "ended"])
+def test_after_rollback_a_write_commits_by_itself_again(sim, how):
+    session = lost_session(sim, how)
+    session.run("ROLLBACK")
+    assert not session.transaction.in_progress
+    session.run(OTHER_INSERT)
+    assert sim.rows == [2]
+
+
+@pytest.mark.parametrize(
+    ("how", "refused", "begin"),
+    [
+        ("locked", [], "BEGIN"),
+        ("locked", [], "SAVEPOINT a"),
+        ("locked", [INSERT], "BEGIN"),
+        ("idle", [SELECT, "SAVEPOINT a"], "BEGIN"),
+        ("idle", [INSERT, "SAVEPOINT a"], "BEGIN"),
+        ("full", ["SAVEPOINT a"], "BEGIN"),
+        ("ended", ["SAVEPOINT a"], "BEGIN"),
+        ("cut", ["BEGIN", "BEGIN", "COMMIT"], "BEGIN"),
+    ],
+)
+def test_each_refusal_names_its_own_loss_until_another_transaction_begins(sim, how, refused, begin):
+    session = lost_session(sim, how)
+    for sql in refused:
+        error = failure(session, sql)
+        effects = (Effect.NOTHING_OF_IT_APPLIED, Effect.NOT_RUN)[: 1 if sql == "COMMIT" else 2]
+        assert (type(error), error.message, error.effects) == (TransactionLost, Facts(how), effects)
+    session.run(begin)
+    session.disconnect("another reason")
+    assert (failure(session, "COMMIT").message, sim.rows) == (Facts("another reason"), [])
+
+
 # Session.atomic
 
 
@@ -158,3 +218,28 @@ def test_a_block_that_has_only_read_does_not_cost_the_transaction_if_its_end_fai
     with session.atomic(write=False):
         session.run(SELECT)
     assert (session.transaction.is_open, sim.count("ROLLBACK")) == (True, 0)
+
+
+def test_a_block_that_has_only_read_leaves_no_transaction_of_its_own_if_its_end_fails(sim):
+    session = sim.session()
+    sim.fail("ROLLBACK", SYNTAX)
+    with session.atomic(write=False):
+        session.run(SELECT)
+    session.run(INSERT)
+    assert sim.rows == [1]
+
+
+def test_a_discarded_block_leaves_nothing(sim):
+    session = sim.session()
+    with session.atomic(write=True) as block:
+        session.run(INSERT)
+        block.discard()
+    assert (sim.rows, sim.is_locked) == ([], False)
+
+
+@pytest.mark.parametrize("before", [[], ["BEGIN"]])
+def test_a_block_whose_transaction_has_ended_does_not_cost_the_temporary_tables(sim, before):
+    session = sim.session("CREATE TEMP TABLE u (a)", *before)
+    with pytest.raises(errors.IntegrityError):
+        insert_atomically(session, "INSERT OR ROLLBACK INTO t VALUES (2)")
+    assert session.run("SELECT a FROM u").fetchall() == []

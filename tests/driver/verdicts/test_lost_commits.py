@@ -5,10 +5,24 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
+from dqshell.driver import SPARE, ServerInfo
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.wire.messages import Failure
-from tests.driver.simulated import CRASH, CTRL_C, DROPPED, FROZEN, LEADERSHIP_LOST, N1, NEWEST, NOT_LEADER, Fault
+from tests.driver.simulated import (
+    CRASH,
+    CTRL_C,
+    DROPPED,
+    FROZEN,
+    LEADERSHIP_LOST,
+    N1,
+    NEWEST,
+    NOT_LEADER,
+    SYNTAX,
+    V1_18_2,
+    Fault,
+    held_up,
+)
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.facts import Facts
 
@@ -21,6 +35,7 @@ LARGE = {
     "same size": [f"UPDATE ballast SET b = '{'x' * 500_000}'"],
     "index": ["CREATE INDEX i ON ballast (b)"],
     "alter": ["ALTER TABLE ballast ADD c"],
+    "reindex": ["REINDEX"],
 }
 
 
@@ -74,6 +89,78 @@ def test_a_vacuum_is_as_large_as_what_it_keeps(sim, is_small):
 def test_other_commits_take_one_request(sim, script):
     sim.session(*script[:-1]).run(script[-1])
     assert sim.count("COMMIT") == 1
+
+
+@pytest.mark.parametrize("before", [[], ["UPDATE t SET a = a WHERE a < 9"], ["UPDATE t SET a = a"], ["reconnect"]])
+@pytest.mark.parametrize("rows", [499, 500])
+def test_a_commit_is_large_from_500_rows_on_whatever_came_before(sim, before, rows):
+    sim.sqlite.execute(LARGE_INSERT)
+    if before == ["reconnect"]:
+        session = sim.session("UPDATE t SET a = a", "BEGIN", "ALTER TABLE t ADD b", "DELETE FROM t")
+        session.close()
+    else:
+        session = sim.session(*before)
+    session.run(f"DELETE FROM t WHERE a <= {rows}")
+    assert sim.count("COMMIT") == 1 + (rows == 500)
+
+
+@pytest.mark.parametrize("value", ["x", b"x"])
+@pytest.mark.parametrize("kind", [list, tuple])
+@pytest.mark.parametrize(("size", "is_large"), [(400_000, False), (410_000, True)])
+def test_the_size_of_parameters_counts(sim, value, kind, size, is_large):
+    sim.session().run("UPDATE ballast SET b = ? WHERE ?", kind([value * size, 1]))
+    assert sim.count("COMMIT") == 1 + is_large
+
+
+@pytest.mark.parametrize(
+    ("kind", "voters", "unsafe", "marks"),
+    [(NEWEST, 2, False, True), (NEWEST, 1, False, False), (NEWEST, 3, True, False), (V1_18_2, 3, False, False)],
+)
+def test_only_a_node_that_can_keep_a_lost_commit_is_asked_for_sizes_and_marked(sim, kind, voters, unsafe, marks):
+    sim.kind = kind
+    sim.members[voters:] = [ServerInfo(one.id, one.address, SPARE) for one in sim.members[voters:]]
+    with sim.session(unsafe=unsafe).elsewhere("db") as session:
+        session.run(LARGE_INSERT)
+        sim.fail("VACUUM", LEADERSHIP_LOST)
+        failure(session, "VACUUM")
+    assert (sim.count("freelist_count") > 0, is_marked(sim)) == (marks, marks)
+
+
+def test_a_database_whose_size_is_unknown_counts_as_empty(sim):
+    session = sim.session()
+    sim.fail("freelist_count", SYNTAX)
+    session.reconnect("to test it")
+    session.run(INSERT)
+    assert (sim.count("COMMIT"), sim.rows) == (2, [1])
+
+
+def test_a_failure_between_the_check_and_the_commit_ends_the_transaction(sim):
+    session = sim.session("BEGIN", LARGE_INSERT)
+    sim.fail("SELECT total_changes()", SYNTAX)
+    assert (failure(session, "COMMIT").outcome, sim.is_locked, sim.rows) == (errors.Outcome.NOT_APPLIED, False, [])
+
+
+def test_an_error_does_not_quote_the_check(sim):
+    message = failure(sim.session(), "INSERT INTO t VALUES ('open").message
+    assert ("open" in message, "page_count" in message) == (True, False)
+
+
+@pytest.mark.parametrize(("sql", "passing"), [(LARGE_INSERT, [None]), (f"{INSERT} RETURNING a", [])])
+def test_after_ctrl_c_our_own_commit_waits_for_its_answer(sim, sql, passing):
+    session = sim.session()
+    sim.fail("COMMIT", *passing, held_up(CTRL_C.answer))
+    session.run(sql)
+    assert (sim.rows[0], sim.told.warnings) == (1, [])
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+def test_behind_a_tunnel_the_node_may_have_outlived_its_connection(sim, is_down):
+    session = sim.session()
+    sim.streams[0].is_relayed, sim.down = True, {N1} if is_down else set()
+    sim.fail("COMMIT", None, CRASH)
+    failure(session, LARGE_INSERT)
+    [warning] = sim.told.warnings
+    assert (warning, is_marked(sim), "not be marked" in warning) == (Facts("failed or lost"), not is_down, is_down)
 
 
 def test_a_node_that_has_lost_the_leadership_before_the_commit_is_not_marked(sim):

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import socket
+from contextlib import nullcontext, suppress
+
 import pytest
 
 from dqshell import errors
-from dqshell.driver.node.exchange import Exchange
+from dqshell.driver.transport.tcp import Tcp
 from dqshell.sqltext.statement import Statement
-from dqshell.system.interrupts import MOMENT
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     CRASH,
+    CTRL_C,
     DROPPED,
     LEADERSHIP_LOST,
     N1,
@@ -21,6 +24,7 @@ from tests.driver.simulated import (
     STUCK,
     V1_18_2,
     Fault,
+    held_up,
 )
 from tests.driver.verdicts.test_failures import INSERT, OTHER_INSERT, SELECT, failure, session_of
 
@@ -43,22 +47,36 @@ def test_a_write_is_not_applied_if_our_question_before_it_crashes_the_node(sim):
 
 
 @pytest.mark.parametrize(
-    ("script", "sql", "commits", "may_arrive_late"),
-    [
-        ([], INSERT, True, False),
-        ([], SELECT, False, False),
-        (["BEGIN"], INSERT, False, True),
-        (["BEGIN", INSERT], "COMMIT", True, False),
-    ],
+    ("script", "sql", "commits"),
+    [([], INSERT, True), ([], SELECT, False), (["BEGIN"], INSERT, False), (["BEGIN", INSERT], "COMMIT", True)],
 )
-def test_only_a_commit_delays_ctrl_c_and_no_commit_may_arrive_after_its_connection_has_ended(
-    sim, monkeypatch, script, sql, commits, may_arrive_late
-):
+def test_after_ctrl_c_only_a_commit_waits_a_moment_for_its_answer(sim, script, sql, commits):
     session = sim.session(*script)
-    discards = []
-    monkeypatch.setattr(Exchange, "discard_at_end", lambda _self, on: discards.append(on))
-    session.run(sql)
-    assert (discards, sim.streams[0].moment) == ([not may_arrive_late], MOMENT if commits else 0)
+    sim.fail(sql, held_up(CTRL_C.answer))
+    with nullcontext() if commits else pytest.raises(errors.Interrupted):
+        session.run(sql)
+    assert sim.rows == [1] * commits
+
+
+@pytest.mark.parametrize(
+    ("script", "sql", "may_arrive_late"),
+    [([], INSERT, False), ([], SELECT, False), (["BEGIN"], INSERT, True), (["BEGIN", INSERT], "COMMIT", False)],
+)
+def test_no_commit_arrives_after_its_process_was_killed(sim, script, sql, may_arrive_late):
+    """The kernel is the referee: a real socket has the options of the simulated one, and data that has not left."""
+    session = sim.session()
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as ours:
+        node, _ = server.accept()
+        sim.streams[0].tcp = Tcp(ours)
+        for one in *script, sql:
+            session.run(one)
+        sim.streams[0].tcp = None
+        ours.setblocking(False)
+        missing = ours.send(bytes(1 << 23))
+    with node, suppress(ConnectionResetError):
+        while data := node.recv(1 << 20):
+            missing -= len(data)
+    assert (missing == 0) == may_arrive_late
 
 
 @pytest.mark.parametrize(

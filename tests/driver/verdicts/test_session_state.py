@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import pytest
 
 from dqshell import errors
+from dqshell.driver import VOTER, ServerInfo
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.link import Link
 from dqshell.driver.routing.stale_reads import Voters
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.sqltext.statement import Statement
-from dqshell.wire.rows import Rows
+from dqshell.wire.rows import compiled
 from tests.driver.simulated import BUSY, CRASH, IO_ERROR, LEADERSHIP_LOST, N1, N2, N4, NOT_LEADER
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.driver.verdicts.test_many_rows import failed_load
@@ -71,13 +74,13 @@ def test_the_voters_are_asked_along_with_a_new_connection_only_for_a_read(sim, m
 
 
 @pytest.mark.parametrize("second", [N2, N4])
-def test_a_named_server_that_is_no_member_is_checked_before_a_write_but_not_before_a_read(sim, monkeypatch, second):
-    checks = []
-    monkeypatch.setattr(Link, "check_strangers", lambda link: checks.append((link.strangers, sim.rows)))
+def test_a_named_server_of_another_cluster_stops_a_write_but_not_a_read(sim, monkeypatch, second):
+    monkeypatch.setattr(Link, "_ask_stranger", lambda _link, node: (node, node, [ServerInfo(9, node, VOTER)]))
     with sim.session().elsewhere("db", [N1, second]) as session:
         session.run(SELECT)
-        session.run(INSERT)
-    assert checks == ([([N4], [])] if second == N4 else [])
+        with suppress(errors.Refused):
+            session.run(INSERT)
+    assert sim.rows == ([] if second == N4 else [1])
 
 
 def test_a_query_that_was_sent_along_costs_no_request_even_after_a_pause(sim, monkeypatch):
@@ -97,11 +100,11 @@ def test_a_query_that_was_sent_along_takes_no_values_afterwards(sim):
     assert type(failure(session, following, [1])) is errors.ProgrammingError
 
 
-def test_the_later_pages_of_a_long_result_can_be_turned_into_text(sim, monkeypatch):
-    forms = []
-    monkeypatch.setattr(Rows, "made_by", lambda _rows, form: forms.append(form))
-    sim.session().run(MANY_ROWS).pages_made_by(bool)
-    assert forms == [bool]
+@pytest.mark.skipif(compiled() is None, reason="the compiled module is not built")
+def test_the_later_pages_of_a_long_result_can_be_turned_into_text(sim):
+    one_a_line = ("list", (b"", b"\n"), b"", b"", 0, None)
+    first, *later = sim.session().run(MANY_ROWS).pages_made_by(lambda: one_a_line)
+    assert "".join(later).split() == [str(number) for number in range(len(first) + 1, 701)]
 
 
 @pytest.mark.parametrize("fault", [CRASH, LEADERSHIP_LOST])

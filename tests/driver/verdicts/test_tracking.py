@@ -43,7 +43,7 @@ def flags(transaction):
         ("BEGIN; DELETE FROM t", WRITER),
         ("BEGIN; CREATE TEMP TABLE u (a)", set()),
         ("BEGIN; DELETE FROM t; CREATE TEMP TABLE u (a)", WRITER),
-        ("BEGIN; REINDEX", WRITER),
+        ("BEGIN; REINDEX; SELECT 1", WRITER),
         ("BEGIN; ALTER TABLE t DROP a; DELETE FROM t", WRITER),
     ],
 )
@@ -58,16 +58,27 @@ def test_a_new_session_has_done_nothing_and_has_no_lost_transaction():
 
 @pytest.mark.parametrize(
     ("script", "may_hold_lock"),
-    [("BEGIN IMMEDIATE?", True), ("BEGIN IMMEDIATE; COMMIT", False), ("BEGIN IMMEDIATE; ROLLBACK", False)],
+    [
+        ("BEGIN?", False),
+        ("DELETE FROM t?", False),
+        ("BEGIN IMMEDIATE?", True),
+        ("BEGIN IMMEDIATE; COMMIT", False),
+        ("BEGIN IMMEDIATE; ROLLBACK", False),
+    ],
 )
 def test_the_lock_may_be_held_from_the_request_for_it_until_the_end(script, may_hold_lock):
     assert after(script).may_hold_lock == may_hold_lock
 
 
-def test_a_single_statement_leaves_no_lock_although_a_transaction_was_begun_for_it():
+@pytest.mark.parametrize("succeeds", [False, True])
+def test_a_single_statement_leaves_no_lock_although_a_transaction_was_begun_for_it(succeeds):
     transaction = after("DELETE FROM t?")
     transaction.sent(Statement("DELETE FROM t"), is_wrapped=True)
-    transaction.succeeded(Statement("DELETE FROM t"))
+    assert transaction.may_hold_lock
+    if succeeds:
+        transaction.succeeded(Statement("DELETE FROM t"))
+    else:
+        transaction.disconnected()
     assert not transaction.may_hold_lock
 
 

@@ -1,0 +1,277 @@
+"""A program that reads slowly, drops a result or ends does not keep a query open on its node."""
+
+from __future__ import annotations
+
+import errno
+from weakref import ref
+
+import pytest
+
+from dqshell.driver import Limits, Session
+from dqshell.driver.node import exchange
+from dqshell.driver.sessions import background
+from dqshell.driver.sessions.background import finish_all, readers
+from dqshell.driver.sessions.other_writers import OtherWriters
+from dqshell.errors import Effect, Error, Interrupted, TransactionLost
+from dqshell.sqltext.statement import Statement
+from dqshell.system import interrupts
+from dqshell.system.backlog import Backlog
+from tests.driver.simulated import END, N1, NEWEST, OLDEST, held_up
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.driver.verdicts.test_unwanted_results import CTRL_C
+from tests.facts import Facts
+
+ALL_ROWS = [(number,) for number in range(1, 701)]
+
+
+@pytest.fixture
+def session(sim, threads):
+    sim.kind = NEWEST
+    return sim.session(limits=Limits(wait=1, idle=0))
+
+
+def is_sending(sim):
+    stream = sim.streams[0]
+    return stream.database is not None and stream.has_news()
+
+
+def test_the_rest_is_stored_after_a_head_start_and_no_thread_stays(sim, session, threads):
+    for _ in range(2):
+        result = session.run(MANY_ROWS)
+        threads.run_for(0.09)
+        assert (is_sending(sim), readers(), len(threads.asleep)) == (True, [session.keeper], 1)
+        threads.run_for(0.3)
+        assert (is_sending(sim), readers(), threads.asleep) == (False, [], {})
+        assert result.fetchall() == ALL_ROWS
+
+
+def test_nothing_is_stored_for_a_program_that_waits_for_its_rows(sim, session, threads):
+    sim.fail(MANY_ROWS, held_up(0.25, pages=1))
+    pages = session.run(MANY_ROWS).pages
+    next(pages)
+    threads.run_for(0.2)
+    assert len(threads.asleep) == 2
+    next(pages)
+    threads.run_for(0.09)
+    assert (is_sending(sim), len(threads.asleep), threads.started) == (True, 1, 2)
+
+
+@pytest.mark.parametrize(("kind", "sql"), [(OLDEST, MANY_ROWS), (NEWEST, SELECT)])
+def test_no_thread_is_started_without_a_danger(sim, threads, kind, sql):
+    sim.kind = kind
+    session = sim.session()
+    session.run(sql)
+    finish_all()
+    assert (threads.asleep, readers(), is_sending(sim), session.node) == ({}, [], kind is OLDEST, N1)
+
+
+def test_a_session_that_is_in_use_is_left_alone(sim, session, threads):
+    _kept = session.run(MANY_ROWS)
+    with session.keeper:
+        threads.run_for(0.2)
+        assert is_sending(sim)
+    threads.run_for(0.1)
+    assert not is_sending(sim)
+
+
+@pytest.mark.parametrize("most", [0, 1])
+def test_a_lack_of_threads_costs_no_row(sim, session, threads, most):
+    threads.most = most
+    result = session.run(MANY_ROWS)
+    threads.run_for(0.2)
+    assert result.fetchall() == ALL_ROWS
+
+
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_a_failure_while_storing_is_met_after_the_rows_that_have_arrived(sim, session, threads, is_suspended):
+    sim.fail(MANY_ROWS, held_up(END, pages=2))
+    pages = session.run(MANY_ROWS).pages
+    if is_suspended:
+        assert session.keeper.store_result()
+    threads.run_for(0.3)
+    assert (threads.started, next(pages)[-1][0] + 1) == (2, next(pages)[0][0])
+    with pytest.raises(Error) as caught:
+        next(pages)
+    assert Effect.INCOMPLETE_RESULT in caught.value.effects
+
+
+def test_a_full_disk_costs_no_row_and_one_warning_for_each_result(sim, session, threads, monkeypatch):
+    def full(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(Backlog, "append", full)
+    for count in 1, 2:
+        result = session.run(MANY_ROWS)
+        threads.run_for(0.3)
+        assert (result.fetchall(), sim.told.warnings) == (ALL_ROWS, [Facts("no space", N1, "crash")] * count)
+
+
+def test_a_dropped_result_is_read_at_once_and_its_transaction_goes_on(sim, session, threads):
+    session.run("BEGIN")
+    session.run(INSERT)
+    session.run(MANY_ROWS)
+    session.run(MANY_ROWS)
+    assert (is_sending(sim), threads.started) == (False, 1)
+    session.run("COMMIT")
+    threads.run_for(0.1)
+    assert (sim.rows, threads.asleep) == ([1], {})
+
+
+def test_a_dropped_result_is_waited_for_only_once(sim, session):
+    sim.fail(MANY_ROWS, held_up(11, pages=1))
+    sim.fail(SELECT, held_up(5))
+    session.run(MANY_ROWS, behind=[Statement(SELECT)])
+    session.close()
+    assert (sim.clock.elapsed, sim.told.warnings) == (pytest.approx(11.5), [Facts("cut off", "10 s")])
+
+
+def test_a_finalizer_in_the_middle_of_a_request_does_not_use_the_connection(sim, session):
+    result = session.run(MANY_ROWS)
+    with session.keeper:
+        del result
+    assert is_sending(sim)
+
+
+def test_a_failure_during_a_dropped_result_loses_the_transaction(sim, session):
+    session.run("BEGIN")
+    sim.fail(MANY_ROWS, held_up(END, pages=1))
+    session.run(MANY_ROWS)
+    assert (type(failure(session, INSERT)), sim.told.warnings) == (TransactionLost, [])
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+def test_a_signal_during_a_dropped_result_is_raised_once_and_in_the_main_thread(sim, session, threads, kind):
+    sim.fail(MANY_ROWS, held_up(kind(), pages=1))
+    session.run(MANY_ROWS)
+    threads.start(session.run, [INSERT])
+    threads.run_for(0)
+    with pytest.raises(kind):
+        session.run("DELETE FROM t")
+    assert (session.run(SELECT).fetchall(), sim.told.warnings) == ([(1,)], [Facts("next use")])
+
+
+def test_our_own_ctrl_c_during_a_dropped_result_is_kept_for_whatever_waits_next(sim, session, hears):
+    sim.fail(MANY_ROWS, held_up(CTRL_C, pages=1))
+    session.run(MANY_ROWS)
+    assert (interrupts.forget(), sim.was_cut, sim.told.warnings) == (True, False, [])
+
+
+def test_a_result_that_is_closed_raises_an_interrupt_at_once(sim, session):
+    sim.fail(MANY_ROWS, held_up(CTRL_C, pages=1))
+    with pytest.raises(Interrupted):
+        session.run(MANY_ROWS).pages.close()
+
+
+def test_the_end_of_the_program_reads_the_rest(sim, session, threads):
+    _kept = session.run(MANY_ROWS)
+    finish_all()
+    assert (is_sending(sim), sim.was_cut) == (False, False)
+    threads.run_for(0.1)
+    session.run(SELECT)  # as a later exit handler may
+    assert (threads.asleep, sim.told.notices) == ({}, [])
+
+
+def test_a_session_is_not_collected_before_its_results_are_read(sim, threads):
+    sim.kind = NEWEST
+    session = Session([N1], "db", network=sim.network, create=True)
+    assert sim.rows == []
+    session.run("SELECT 1", behind=[Statement(SELECT)])
+    keeper = ref(session.keeper)
+    del session
+    threads.run_for(0.3)
+    assert (is_sending(sim), keeper()) == (False, None)
+
+
+def test_an_idle_transaction_is_rolled_back_behind_its_result(sim, session, threads):
+    session.limits.idle = 0.5
+    session.run("BEGIN IMMEDIATE")
+    result = session.run(MANY_ROWS)
+    threads.run_for(0.4)
+    assert (sim.is_locked, threads.started) == (True, 3)  # to watch, to store, and to warn
+    threads.run_for(0.4)
+    assert (sim.is_locked, threads.asleep, result.fetchall()) == (False, {}, ALL_ROWS)
+
+
+def test_other_writers_are_watched_from_the_background(sim, session, threads, monkeypatch):
+    monkeypatch.setattr(OtherWriters, "watch", lambda others, *_: setattr(others, "write_much", True))
+    session.limits.idle = None
+    session.run("BEGIN")
+    session.run(SELECT)
+    threads.run_for(0.4)
+    assert sim.told.about_idleness == [Facts("rolled back", "others wrote")]
+
+
+@pytest.mark.parametrize("has_written", [False, True])
+def test_before_ctrl_z_the_result_is_stored_and_then_a_reader_gives_up_its_snapshot(sim, session, has_written):
+    keeper = session.keeper
+    session.run("BEGIN")
+    session.run(INSERT if has_written else SELECT)
+    sim.fail(MANY_ROWS, held_up(0.08, pages=1))
+    result = session.run(MANY_ROWS)
+    assert (keeper.store_result(), keeper.release_snapshot("Ctrl-Z"), keeper.store_result()) == (False, False, True)
+    assert (keeper.is_reading, keeper.release_snapshot("Ctrl-Z")) == (not has_written, not has_written)
+    is_busy, *_ = sim.sqlite.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+    assert (is_busy, result.fetchall()) == (has_written, ALL_ROWS)
+
+
+def test_ctrl_z_in_the_middle_of_a_request_is_obeyed_once_and_after_it(sim, session):
+    seen = []
+    session.keeper.when_free = lambda: seen.append(sim.rows)
+    with session.keeper:
+        session.run(SELECT)
+        session.run(INSERT)
+    session.run(SELECT)
+    assert seen == [[1]]
+
+
+def test_storing_goes_in_short_rounds_so_that_the_program_gets_its_turn(sim, session, monkeypatch):
+    sim.fail(MANY_ROWS, held_up(0.04, pages=2))
+    result = session.run(MANY_ROWS)
+    assert (session.keeper.store_result(), sim.clock.elapsed, result.fetchall()) == (False, 0, ALL_ROWS)
+    monkeypatch.setattr(exchange, "_ROUND", 1)
+    result = session.run(MANY_ROWS)
+    assert (session.keeper.store_result(), is_sending(sim), result.fetchall()) == (False, True, ALL_ROWS)
+
+
+def test_without_a_result_there_is_nothing_to_store_or_to_wait_for(sim, session):
+    assert session.keeper.store_result()
+    session.close()
+    assert (session.keeper.store_result(), sim.clock.elapsed) == (True, 0)
+
+
+@pytest.mark.parametrize(("sql", "limit"), [(MANY_ROWS, 0.001), (SELECT, 1000)])
+def test_the_exit_waits_for_another_thread_only_during_a_result_and_not_for_ever(
+    sim, session, threads, monkeypatch, sql, limit
+):
+    def hold():
+        with session.keeper:
+            threads.sleep(100)
+
+    monkeypatch.setattr(background, "_TURN", limit)
+    monkeypatch.setattr(Limits, "discard", limit)
+    result = session.run(sql)
+    threads.start(hold, ())
+    threads.run_for(0)
+    del result
+    finish_all()
+    assert session.node == N1
+
+
+@pytest.mark.parametrize("is_worker", [False, True])
+def test_only_a_worker_of_multiprocessing_waits_for_the_thread_which_then_reads_the_rest(
+    sim, session, threads, monkeypatch, is_worker
+):
+    monkeypatch.setattr(background, "_is_worker", lambda: is_worker)
+    monkeypatch.setattr(background, "_is_last_thread", lambda: threads.delay_the_exit)
+    sim.session("BEGIN", SELECT, limits=Limits(idle=100))
+    _kept = session.run(MANY_ROWS)
+    threads.run_for(0.06)
+    assert (session.node, len(threads.asleep), sim.was_cut) == ((None, 0, False) if is_worker else (N1, 1, False))
+
+
+def test_a_dropped_session_is_not_kept_for_its_transaction(sim, threads):
+    session = sim.session(limits=Limits(idle=100)).elsewhere("db")
+    session.run("BEGIN IMMEDIATE")
+    del session
+    threads.run_for(0.1)
+    assert threads.asleep == {}

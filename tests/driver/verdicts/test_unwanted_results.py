@@ -1,0 +1,314 @@
+"""A connection closes during a result: how long the rest is waited for, and what is said if the node was cut off."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from threading import current_thread, main_thread
+
+import pytest
+
+from dqshell.driver import Limits
+from dqshell.driver.node.cut_results import is_discarding
+from dqshell.driver.node.restart_marker import RestartMark, split_weight
+from dqshell.driver.routing.link import Link
+from dqshell.driver.sessions.background import finish_all
+from dqshell.errors import Cancelled, Interrupted
+from dqshell.sqltext.statement import Statement
+from dqshell.system import interrupts
+from tests.driver.simulated import DROPPED, END, N1, N2, NEWEST, OLDEST, V1_18_2, held_up
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.driver.verdicts.test_interruptions import raising
+from tests.facts import Facts
+
+COUNT = "SELECT count(*) FROM t"
+CTRL_C = Cancelled("interrupted")
+FOR_EVER = 10_000  # seconds
+
+
+@pytest.fixture(autouse=True)
+def quick_search(sim, monkeypatch):
+    """In a silence, the leader is looked for twice a second. That takes threads, and the real clock."""
+    monkeypatch.setattr(Link, "_leader_besides", lambda _link, node: None if node == sim.leader else sim.leader)
+
+
+@pytest.fixture
+def session(sim, threads):
+    """It waits 3 s for the first row of an unwanted result, and 30 s for the rest."""
+    sim.kind = NEWEST
+    return sim.session(limits=Limits(wait=3, idle=0))
+
+
+def close_during_result(sim, session, *events):
+    sim.fail(MANY_ROWS, held_up(*events, pages=1))
+    _kept = session.run(MANY_ROWS)
+    session.close()
+
+
+def interrupt(sim, session, sql, *events, pages=0):
+    sim.fail(sql, held_up(CTRL_C, *events, pages=pages))
+    assert type(failure(session, sql)) is Interrupted
+
+
+def is_marked(sim):
+    return split_weight(sim.weights.get(N1, 0))[1] is RestartMark.CUT_RESULT
+
+
+@pytest.mark.parametrize(("seconds", "notices"), [(2, []), (29, [Facts("discarded", "30 s", "second Ctrl-C")])])
+def test_the_rest_is_read_and_a_long_wait_is_explained_once(sim, session, seconds, notices):
+    session.run("BEGIN IMMEDIATE")
+    close_during_result(sim, session, seconds)
+    assert (sim.was_cut, sim.is_locked, is_discarding(), sim.clock.elapsed) == (False, False, False, seconds)
+    assert (sim.told.notices, sim.told.warnings) == (notices, [])
+    assert Facts("discarding rows", "1 of 30 s") in sim.told.waits
+
+
+def test_an_old_server_is_not_waited_for(sim, threads):
+    sim.kind = OLDEST
+    close_during_result(sim, sim.session(), FOR_EVER)
+    assert (sim.was_cut, sim.clock.elapsed, sim.told.warnings) == (True, 0, [])
+
+
+@pytest.mark.parametrize("is_reachable", [True, False])
+def test_a_result_without_an_end_is_cut_off_and_its_node_is_marked(sim, session, is_reachable):
+    sim.down = set() if is_reachable else {N1}
+    close_during_result(sim, session, FOR_EVER)
+    assert (sim.was_cut, sim.clock.elapsed, is_marked(sim)) == (True, 30, is_reachable)
+    assert sim.told.warnings == [Facts("cut off", "30 s", "transfer", f"restart {N1}")]
+
+
+@pytest.mark.parametrize(
+    ("sql", "seconds", "warnings"),
+    [(SELECT, 3, [Facts("before its first row")]), (COUNT, 2, [Facts(N1, "goes on")]), ("SELECT 1", 0, [])],
+)
+def test_the_first_row_is_waited_for_only_as_long_as_it_matters(sim, session, sql, seconds, warnings):
+    interrupt(sim, session, sql, FOR_EVER)
+    assert (sim.clock.elapsed, sim.told.warnings, sim.weights, sim.was_cut) == (seconds, warnings, {}, True)
+    assert (Facts("waiting for the query", f"1 of {seconds} s") in sim.told.waits) == bool(seconds)
+    assert Facts("discarding rows") not in sim.told.waits
+
+
+@pytest.mark.parametrize("sql", [COUNT, "SELECT 1"])
+def test_a_small_result_may_have_a_large_one_behind_it(sim, session, sql):
+    sim.fail(sql, held_up(CTRL_C, 2.8))
+    with pytest.raises(Interrupted):
+        session.run(sql, behind=[Statement(SELECT)])
+    assert (sim.count(SELECT), sim.was_cut) == (1, False)
+
+
+@pytest.mark.parametrize(("first", "seconds"), [(COUNT, 3), ("SELECT zeroblob(5000)", 30)])
+def test_many_rows_that_come_after_the_interrupt_get_the_longer_limit(sim, session, first, seconds):
+    sim.fail(first, held_up(CTRL_C, 1))
+    sim.fail(SELECT, held_up(FOR_EVER))
+    with pytest.raises(Interrupted):
+        session.run(first, behind=[Statement(SELECT)])
+    assert (sim.clock.elapsed, is_marked(sim)) == (seconds, seconds == 30)
+
+
+@pytest.mark.parametrize(("script", "sent"), [([], 1), (["BEGIN"], 0)])
+def test_no_query_is_sent_along_that_may_have_no_end_or_keep_a_transaction_open(sim, threads, script, sent):
+    sim.kind = NEWEST
+    queries = ["SELECT 'with'", MANY_ROWS, SELECT]
+    sim.session(*script).run(COUNT, behind=[*map(Statement, queries)])
+    assert [*map(sim.count, queries)] == [sent, 0, 0]
+
+
+def test_a_write_has_no_result_to_wait_for(sim, session):
+    session.run("BEGIN")
+    interrupt(sim, session, INSERT, FOR_EVER)
+    assert (sim.clock.elapsed, sim.told.warnings, sim.is_locked) == (0, [], False)
+
+
+def test_the_limit_also_holds_for_rows_that_keep_coming(sim, session):
+    def more_rows(buffer, *_):
+        sim.clock.sleep(0.25)
+        buffer[:64] = bytes(64)
+        return 64
+
+    _kept = session.run(MANY_ROWS)
+    sim.streams[0].receive_into = more_rows
+    session.close()
+    assert (sim.clock.elapsed, is_marked(sim)) == (30, True)
+
+
+def test_a_node_that_has_reset_the_connection_is_not_waited_for(sim, session):
+    _kept = session.run(MANY_ROWS)
+    sim.streams[0].send = raising(BrokenPipeError())
+    session.close()
+    assert (sim.clock.elapsed, sim.told.warnings) == (0, [])
+
+
+def test_the_timeout_of_a_programs_alarm_is_not_taken_for_a_silent_node(sim, session):
+    def handler(_number, _frame):
+        raise TimeoutError
+
+    _kept = session.run(MANY_ROWS)
+    sim.streams[0].receive_into = lambda *_: handler(14, sys._getframe())
+    with pytest.raises(TimeoutError):
+        session.close()
+    assert not is_discarding()
+
+
+def test_a_query_that_was_sent_along_may_take_longer_than_one_that_was_given_up(sim, session):
+    sim.fail(SELECT, held_up(31))
+    session.run(COUNT, behind=[Statement(SELECT)])
+    session.close()
+    assert (sim.was_cut, sim.told.warnings) == (False, [])
+
+
+@pytest.mark.parametrize(
+    ("silence", "deposes", "seconds"), [(8, False, 8), (FOR_EVER, True, 6), (FOR_EVER, False, 601)]
+)
+def test_a_write_waits_for_a_query_that_was_sent_along_while_its_node_leads(sim, session, silence, deposes, seconds):
+    session.limits.wait = 1000
+    sim.fail(SELECT, held_up(silence).but(deposes=deposes))
+    session.run(COUNT, behind=[Statement(SELECT)])
+    assert (session.run(INSERT).node, sim.rows) == (N2 if deposes else N1, [1])
+    assert sim.clock.elapsed == pytest.approx(seconds, abs=0.9)
+
+
+@pytest.mark.parametrize(
+    ("event", "is_relayed", "warns"),
+    [(END, False, False), (END, True, True), (OSError("TLS has failed"), True, True), (DROPPED.answer, False, True)],
+)
+@pytest.mark.parametrize("is_wanted", [False, True])
+def test_a_failed_connection_leaves_its_query_open_unless_the_node_has_ended(
+    sim, session, event, is_relayed, warns, is_wanted
+):
+    sim.streams[0].is_relayed = is_relayed
+    if is_wanted:
+        sim.fail(MANY_ROWS, held_up(event, pages=1))
+        failure(session, MANY_ROWS)
+    else:
+        close_during_result(sim, session, event)
+    assert (sim.told.warnings, sim.clock.elapsed) == ([Facts("failed", f"restart {N1}")] * warns, 0)
+
+
+@pytest.mark.parametrize(
+    ("kind", "begin", "sql", "warns"),
+    [
+        (NEWEST, "BEGIN", SELECT, False),
+        (NEWEST, "BEGIN IMMEDIATE", SELECT, True),
+        (V1_18_2, "BEGIN", SELECT, True),
+        (V1_18_2, "BEGIN", COUNT, False),
+    ],
+)
+def test_a_silent_node_that_was_deposed_is_not_waited_for(sim, threads, kind, begin, sql, warns):
+    sim.kind = kind
+    session = sim.session(begin)
+    sim.fail(sql, held_up(CTRL_C, FOR_EVER).but(deposes=True))
+    failure(session, sql)
+    assert (sim.told.warnings, sim.clock.elapsed) == ([Facts("failed", f"restart {N1}")] * warns, 0.5)
+
+
+def test_a_deposed_node_that_still_sends_is_heard_to_the_end(sim, session):
+    sim.fail(MANY_ROWS, held_up(0.3, pages=1).but(deposes=True))
+    sim.fail(SELECT, held_up(0.3))
+    _kept = session.run(MANY_ROWS, behind=[Statement(SELECT)])
+    sim.clock.elapsed += 5
+    session.close()
+    assert (sim.was_cut, sim.told.warnings) == (False, [])
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+@pytest.mark.parametrize("signals", [1, 2])
+def test_the_first_signal_waits_for_the_rest_and_the_second_gives_it_up(sim, session, kind, signals):
+    with pytest.raises(kind):
+        close_during_result(sim, session, *[kind()] * signals)
+    assert (sim.was_cut, is_marked(sim), is_discarding()) == (signals == 2, signals == 2, False)
+
+
+def test_the_second_ctrl_c_is_not_postponed(sim, session, hears):
+    with pytest.raises(Cancelled):
+        close_during_result(sim, session, CTRL_C, CTRL_C)
+    assert (sim.was_cut, interrupts.forget()) == (True, False)
+
+
+def test_our_own_ctrl_c_is_kept_for_whatever_waits_next(sim, session, hears):
+    close_during_result(sim, session, CTRL_C)
+    assert (sim.was_cut, interrupts.forget()) == (False, True)
+
+
+@pytest.mark.parametrize("first", [KeyboardInterrupt(), Interrupted("interrupted")], ids=repr)
+@pytest.mark.parametrize("second", [KeyboardInterrupt(), SystemExit()], ids=repr)
+def test_after_an_interrupt_the_next_signal_is_the_second_and_only_an_exit_replaces_it(sim, session, first, second):
+    sim.fail(MANY_ROWS, held_up(second, pages=1))
+    _kept = session.run(MANY_ROWS)
+    with pytest.raises((type(first), SystemExit)) as caught, session:
+        raise first
+    assert (caught.value is first) != isinstance(second, SystemExit)
+    assert (sim.was_cut, sim.told.warnings) == (True, [Facts("cut off", "interrupted")])
+
+
+def test_a_closed_output_does_not_cut_the_result(sim, session):
+    def closed(_message):
+        raise BrokenPipeError
+
+    sim.told.discarding = closed
+    close_during_result(sim, session, 2)
+    assert not sim.was_cut
+
+
+@pytest.mark.parametrize("events", [[], [CTRL_C]])
+def test_at_the_prompt_the_rest_is_read_in_the_background_without_a_limit(sim, session, threads, events):
+    sim.told.works_on = True
+    interrupt(sim, session, MANY_ROWS, *events, 32, pages=1)
+    assert (sim.clock.elapsed < 1, is_discarding()) == (True, True)
+    threads.run_for(1)
+    assert (sim.was_cut, is_discarding(), sim.told.warnings) == (False, False, [])
+    assert (sim.told.notices[1:], sim.told.waits[-2:]) == ([Facts(N1, "has ended")], [Facts("discarding", N1), ""])
+
+
+@pytest.mark.parametrize(
+    ("kind", "voters", "pages", "begin", "danger", "needs_restart"),
+    [
+        (NEWEST, 3, 1, "BEGIN", "crash", False),
+        (NEWEST, 3, 0, "BEGIN IMMEDIATE", "locked", True),
+        (NEWEST, 1, 1, "BEGIN", "crash", True),
+        (V1_18_2, 3, 1, "BEGIN", "crash", True),
+    ],
+)
+def test_the_prompt_names_the_danger_and_the_cure(sim, threads, kind, voters, pages, begin, danger, needs_restart):
+    sim.kind, sim.members, sim.told.works_on = kind, sim.members[:voters], True
+    interrupt(sim, sim.session(begin), MANY_ROWS, 1, END, pages=pages)
+    threads.run_for(1)
+    [notice] = sim.told.notices
+    assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), needs_restart, voters > 1)
+
+
+@pytest.mark.parametrize(("seconds", "is_cut"), [(29, False), (FOR_EVER, True)])
+def test_the_limit_begins_when_the_prompt_is_left(sim, session, threads, seconds, is_cut):
+    sim.told.works_on = True
+    interrupt(sim, session, MANY_ROWS, seconds, pages=1)
+    sim.clock.elapsed += 100
+    finish_all()
+    assert (sim.was_cut, len(sim.told.warnings), is_discarding()) == (is_cut, is_cut, False)
+
+
+@pytest.mark.parametrize("most_threads", [0, 9])
+@pytest.mark.parametrize("seconds", [0, 1])
+def test_a_failure_is_told_once_whoever_meets_it(sim, session, threads, most_threads, seconds):
+    sim.told.works_on, threads.most = True, most_threads
+    interrupt(sim, session, MANY_ROWS, 2, DROPPED.answer, pages=1)
+    if seconds:
+        threads.run_for(seconds)
+    for _ in range(2):
+        finish_all()
+        threads.run_for(1)
+    assert (sim.told.warnings, is_discarding()) == ([Facts("failed")], False)
+
+
+def test_a_signal_that_waits_at_the_prompt_leaves_the_rest_to_the_background(sim, session):
+    sim.told.works_on = True
+    with suppress(SystemExit):
+        close_during_result(sim, session, SystemExit(), 2)
+    assert (sim.was_cut, is_discarding()) == (False, True)
+
+
+def test_a_result_that_ends_while_another_is_waited_for_is_left_alone(sim, session, threads):
+    sim.told.works_on = True
+    for _ in range(2):
+        interrupt(sim, session, MANY_ROWS, 2, pages=1)
+    sim.told.discarding = lambda _: current_thread() is main_thread() and threads.run_for(0)
+    finish_all()
+    assert (sim.was_cut, is_discarding(), sim.told.warnings) == (False, False, [])
