@@ -59,7 +59,7 @@ class IdleTransaction:
     def restart_clock(self) -> bool:
         """A statement has ended. Returns `is_at_stake`."""
         if not self._state.transaction.is_open:
-            self._version = self._others = None
+            self._others = None
             return False
         self._ran = self._active = monotonic()
         self._is_warned = False
@@ -188,7 +188,9 @@ class IdleTransaction:
         """Before a statement, take the snapshot again if it was given up. Raises TransactionLost if it is gone, or
         BusySnapshot for a write, as the server would have; and DatabaseError if the connection fails."""
         transaction = self._state.transaction
-        if self._version is None or not transaction.is_open or statement.control in _NEEDS_NO_SNAPSHOT:
+        if not transaction.is_open:  # it may have ended without a statement, as when its session was closed
+            self._version = None
+        if self._version is None or statement.control in _NEEDS_NO_SNAPSHOT:
             return
         is_same = connection.query(_VERSION).fetchall() == self._version
         _log.info("the idle transaction %s", "goes on with an equal snapshot" if is_same else "has lost its snapshot")
