@@ -276,10 +276,10 @@ class _Stream:
         return not self.has_news()
 
     def close(self) -> None:
-        self._cluster.was_cut |= any(isinstance(one, bytes) for one in self._coming)
-        self._coming = [END]
         if self.database is not None:
+            self._cluster.was_cut |= any(isinstance(one, bytes) for one in self._coming)
             self.database.close()
+        self._coming = [END]
         self.database = None
 
     def _serve(self, frame: Frame) -> None:

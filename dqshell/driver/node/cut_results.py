@@ -162,7 +162,7 @@ class _Rest:
         if self._failure is None:
             try:
                 return self._connection.discard(_QUIET)
-            except (ConnectionLost, NoAnswer) as failure:
+            except ConnectionLost as failure:
                 self._failure = failure
         self._after_failure(self._failure)
         return True

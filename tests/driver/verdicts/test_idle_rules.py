@@ -12,7 +12,8 @@ from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions import background, idle_timeout
 from dqshell.driver.sessions.other_writers import OtherWriters
 from dqshell.errors import BusySnapshot, DatabaseError, TransactionLost
-from tests.driver.simulated import CRASH, N1, NEWEST, OLDEST, SYNTAX
+from dqshell.wire.messages import Failure
+from tests.driver.simulated import CRASH, N1, NEWEST, OLDEST, SYNTAX, Fault
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.facts import Facts
 
@@ -126,6 +127,12 @@ def test_the_prompt_keeps_its_limit_also_after_a_typo_and_after_it_has_begun_aga
 def test_a_typo_does_not_make_a_writer_a_reader(idler):
     idler.begin("CREATE TABLE u (a); SELEC", limit=5)
     assert (idler.lasts(5), type(failure(idler.session, "COMMIT"))) == (False, TransactionLost)
+
+
+def test_a_write_that_the_server_does_not_allow_leaves_a_reader(idler):
+    idler.sim.fail(INSERT, Fault(Failure(23, "not authorized")))
+    idler.begin(INSERT, limit=5)
+    assert (idler.lasts(5), idler.session.run(SELECT).fetchall()) == (False, [])
 
 
 def test_values_are_still_checked_after_the_transaction_has_begun_again(idler):

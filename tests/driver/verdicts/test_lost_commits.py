@@ -214,3 +214,18 @@ def test_a_token_is_not_believed_on_a_node_that_may_be_alone_in_having_it(sim):
     with pytest.raises(errors.OutcomeUnknown):
         bulk.flush()
     assert (bulk.applied, bulk.doubtful, is_marked(sim)) == (0, 600, True)
+
+
+def test_a_statement_that_has_failed_does_not_make_the_next_one_large(sim):
+    session = sim.session()
+    failure(session, "ALTER TABLE t ADD a")
+    sim.requests.clear()
+    session.run(INSERT)
+    assert sim.count("COMMIT") == 1
+
+
+def test_a_commit_whose_token_was_not_looked_for_may_still_be_running(sim):
+    bulk = batch_of_an_import(sim, DROPPED.but(then=lambda: sim.fail("OPEN", CTRL_C)))
+    with pytest.raises(errors.OutcomeUnknown):
+        bulk.flush()
+    assert (is_marked(sim), sim.told.warnings) == (False, [Facts("goes on")])

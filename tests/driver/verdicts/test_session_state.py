@@ -15,7 +15,7 @@ from dqshell.driver.routing.stale_reads import Voters
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.rows import compiled
-from tests.driver.simulated import BUSY, CRASH, IO_ERROR, LEADERSHIP_LOST, N1, N2, N4, NOT_LEADER
+from tests.driver.simulated import BUG, BUSY, CRASH, IO_ERROR, LEADERSHIP_LOST, N1, N2, N4, NOT_LEADER, Fault
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.driver.verdicts.test_many_rows import failed_load
 
@@ -51,7 +51,7 @@ def test_a_session_does_not_seem_connected_while_it_connects_for_a_second_begin(
     assert (seen, session.transaction.is_open) == ([TransactionState.DISCONNECTED], True)
 
 
-@pytest.mark.parametrize(("fault", "is_refused"), [(CRASH, True), (NOT_LEADER, False)])
+@pytest.mark.parametrize(("fault", "is_refused"), [(CRASH, True), (BUG, True), (NOT_LEADER, False)])
 def test_the_last_rowid_is_refused_only_if_an_insert_may_have_set_it_on_a_lost_connection(sim, fault, is_refused):
     session = sim.session()
     session.limits.wait = 1
@@ -113,3 +113,11 @@ def test_the_error_of_a_later_page_names_its_query_and_its_node(sim, fault):
     sim.fail(MANY_ROWS, fault.but(pages=1))
     error = failure(session, MANY_ROWS)
     assert (type(error), error.statement, error.node) == (errors.ReadCutOff, MANY_ROWS, N1)
+
+
+def test_the_last_rowid_is_refused_after_a_programs_signal_during_an_insert(sim):
+    session = sim.session()
+    sim.fail(INSERT, Fault(SystemExit(), runs=True))
+    with pytest.raises(SystemExit):
+        session.run(INSERT)
+    assert type(failure(session, "SELECT last_insert_rowid()")) is errors.Refused

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import errno
-from weakref import ref
+from threading import Event, Thread
+from time import sleep
+from weakref import WeakSet, ref
 
 import pytest
 
@@ -12,12 +14,13 @@ from dqshell.driver.node import exchange
 from dqshell.driver.sessions import background
 from dqshell.driver.sessions.background import finish_all, readers
 from dqshell.driver.sessions.other_writers import OtherWriters
-from dqshell.errors import Effect, Error, Interrupted, TransactionLost
+from dqshell.errors import Cancelled, Effect, Error, Interrupted, TransactionLost
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from dqshell.system.backlog import Backlog
 from tests.driver.simulated import END, N1, NEWEST, OLDEST, held_up
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.driver.verdicts.test_interruptions import raising
 from tests.driver.verdicts.test_unwanted_results import CTRL_C
 from tests.facts import Facts
 
@@ -60,7 +63,7 @@ def test_nothing_is_stored_for_a_program_that_waits_for_its_rows(sim, session, t
 def test_no_thread_is_started_without_a_danger(sim, threads, kind, sql):
     sim.kind = kind
     session = sim.session()
-    session.run(sql)
+    next(session.run(sql).pages, None)
     finish_all()
     assert (threads.asleep, readers(), is_sending(sim), session.node) == ({}, [], kind is OLDEST, N1)
 
@@ -275,3 +278,39 @@ def test_a_dropped_session_is_not_kept_for_its_transaction(sim, threads):
     del session
     threads.run_for(0.1)
     assert threads.asleep == {}
+
+
+def test_a_result_that_was_given_up_is_not_read_again_by_its_finalizer(sim, session):
+    sim.fail(MANY_ROWS, held_up(11, pages=1))
+    session.run(MANY_ROWS).pages.close()
+    assert is_sending(sim)
+
+
+def test_a_ctrl_c_that_has_got_no_outcome_is_kept_as_well(sim, session, hears):
+    _kept = session.run(MANY_ROWS)
+    session.keeper.between(map(raising(Cancelled()), [1]))
+    assert (interrupts.forget(), sim.told.warnings) == (True, [])
+
+
+def test_the_exit_leaves_the_connection_to_a_thread_that_has_finished_its_result(sim, session):
+    def fetch():
+        with session.keeper:
+            has_begun.set()
+            sleep(0.02)
+            result.fetchall()
+
+    result, has_begun = session.run(MANY_ROWS), Event()
+    Thread(target=fetch).start()
+    has_begun.wait()
+    finish_all()
+    assert session.node == N1
+
+
+def test_other_writers_are_not_watched_for_a_transaction_that_ends_just_then(sim, session, threads, monkeypatch):
+    watched = WeakSet()
+    monkeypatch.setattr(OtherWriters, "watch", lambda others, *_: (watched.add(others), session.run("COMMIT")))
+    session.limits.idle = None
+    session.run("BEGIN")
+    session.run(SELECT)
+    threads.run_for(0.4)
+    assert (sim.is_locked, len(watched)) == (False, 0)

@@ -201,6 +201,14 @@ def test_a_silent_node_that_was_deposed_is_not_waited_for(sim, threads, kind, be
     assert (sim.told.warnings, sim.clock.elapsed) == ([Facts("failed", f"restart {N1}")] * warns, 0.5)
 
 
+def test_a_small_query_that_was_sent_along_costs_no_restart_of_a_deposed_node(sim, threads):
+    sim.kind = V1_18_2
+    with sim.session() as session:
+        sim.fail(COUNT, held_up(FOR_EVER).but(deposes=True))
+        session.run(SELECT, behind=[Statement(COUNT)])
+    assert (sim.was_cut, sim.told.warnings) == (True, [])
+
+
 def test_a_deposed_node_that_still_sends_is_heard_to_the_end(sim, session):
     sim.fail(MANY_ROWS, held_up(0.3, pages=1).but(deposes=True))
     sim.fail(SELECT, held_up(0.3))

@@ -2,7 +2,7 @@
 
 from tests.mutants.area import Area
 
-UNDO = "checks parents later identity script result findings plan".split()
+UNDO = "checks parents later identity script result findings plan rehearsal timestamps".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing ownership old_policies omissions pods".split()
 UNDO_TESTS = "identity references script triggers later reasons steps timestamps".split()
@@ -18,7 +18,7 @@ AREAS = {
         tests=["tests/past/test_undo.py", *(f"tests/past/test_undo_{name}.py" for name in UNDO_TESTS)],
     ),
     "kube": Area(
-        sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE},
+        sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE} | {"dqshell/system/ordering.py": "*"},
         tests=[f"tests/kube/test_{name}.py" for name in KUBE_TESTS],
     ),
 }
