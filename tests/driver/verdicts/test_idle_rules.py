@@ -312,3 +312,9 @@ def test_a_snapshot_that_was_given_up_ends_with_its_session(sim):
     session.close()
     session.run("BEGIN")
     assert session.run(SELECT).fetchall() == [(1,)]
+
+
+def test_a_single_write_that_has_failed_is_no_reader(idler):
+    session = idler.sim.session(INSERT)
+    failure(session, f"{INSERT} RETURNING a")
+    assert not session.keeper.is_reading

@@ -8,7 +8,9 @@ from dqshell import errors
 from dqshell.driver import SPARE, ServerInfo
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
+from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.wire.messages import Failure
+from dqshell.wire.values import ManyParams
 from tests.driver.simulated import (
     CRASH,
     CTRL_C,
@@ -18,12 +20,14 @@ from tests.driver.simulated import (
     N1,
     NEWEST,
     NOT_LEADER,
+    STUCK,
     SYNTAX,
     V1_18_2,
     Fault,
     held_up,
 )
-from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure, session_of
+from tests.driver.verdicts.test_interruptions import raising
 from tests.facts import Facts
 
 LARGE_INSERT = f"INSERT INTO t {MANY_ROWS}"
@@ -69,7 +73,8 @@ def test_a_large_commit_that_loses_its_leader_marks_the_node_and_keeps_its_weigh
 
 @pytest.mark.parametrize("is_small", [False, True])
 def test_a_vacuum_is_as_large_as_what_it_keeps(sim, is_small):
-    session = sim.session(f"DELETE FROM ballast WHERE {is_small}")
+    session = sim.session()
+    sim.sqlite.execute(f"DELETE FROM ballast WHERE {is_small}")
     sim.fail("VACUUM", LEADERSHIP_LOST)
     failure(session, "VACUUM")
     assert is_marked(sim) is not is_small
@@ -91,7 +96,7 @@ def test_other_commits_take_one_request(sim, script):
     assert sim.count("COMMIT") == 1
 
 
-@pytest.mark.parametrize("before", [[], ["UPDATE t SET a = a WHERE a < 9"], ["UPDATE t SET a = a"], ["reconnect"]])
+@pytest.mark.parametrize("before", [[], ["UPDATE t SET a = a WHERE a < 9"] * 2, ["UPDATE t SET a = a"], ["reconnect"]])
 @pytest.mark.parametrize("rows", [499, 500])
 def test_a_commit_is_large_from_500_rows_on_whatever_came_before(sim, before, rows):
     sim.sqlite.execute(LARGE_INSERT)
@@ -137,7 +142,7 @@ def test_a_database_whose_size_is_unknown_counts_as_empty(sim):
 def test_a_failure_between_the_check_and_the_commit_ends_the_transaction(sim):
     session = sim.session("BEGIN", LARGE_INSERT)
     sim.fail("SELECT total_changes()", SYNTAX)
-    assert (failure(session, "COMMIT").outcome, sim.is_locked, sim.rows) == (errors.Outcome.NOT_APPLIED, False, [])
+    assert (failure(session, "COMMIT").message, sim.is_locked, sim.rows) == (Facts("syntax error"), False, [])
 
 
 def test_an_error_does_not_quote_the_check(sim):
@@ -171,10 +176,17 @@ def test_a_node_that_has_lost_the_leadership_before_the_commit_is_not_marked(sim
 
 @pytest.mark.parametrize(
     ("fault", "marks", "warning"),
-    [(CRASH, False, ""), (CTRL_C, False, "goes on"), (DROPPED, False, "goes on"), (FROZEN, True, "may keep")],
+    [
+        (CRASH, False, ""),
+        (CTRL_C, False, "goes on"),
+        (DROPPED, False, "goes on"),
+        (STUCK, False, "goes on"),
+        (FROZEN, True, "may keep"),
+        (LEADERSHIP_LOST.but(deposes=False), True, "may keep"),
+    ],
 )
 def test_without_an_answer_only_a_node_that_was_deposed_is_marked(sim, fault, marks, warning):
-    session = sim.session()
+    session = session_of(sim)
     sim.fail("COMMIT", None, fault)
     failure(session, LARGE_INSERT)
     assert (is_marked(sim), sim.told.warnings) == (marks, [Facts(warning)] if warning else [])
@@ -185,8 +197,10 @@ def test_a_node_that_may_have_kept_a_refused_commit_gets_no_write_before_its_res
     sim.fail("COMMIT", None, NOT_LEADER.but(deposes=False))
     failure(session, "COMMIT")
     assert (session.run(SELECT).fetchall(), type(failure(session, INSERT))) == ([], errors.Refused)
-    sim.weights.clear()
+    marked = sim.weights.pop(N1)
     session.run(INSERT)
+    sim.weights[N1] = marked  # by somebody else
+    assert session.run("DELETE FROM t").rows_affected == 1
 
 
 def batch_of_an_import(sim, fault):
@@ -229,3 +243,49 @@ def test_a_commit_whose_token_was_not_looked_for_may_still_be_running(sim):
     with pytest.raises(errors.OutcomeUnknown):
         bulk.flush()
     assert (is_marked(sim), sim.told.warnings) == (False, [Facts("goes on")])
+
+
+def test_a_large_write_with_a_token_keeps_its_values(sim):
+    session = sim.session(exactly_once=True)
+    session.run("INSERT INTO t VALUES (length(?))", [bytes(500_000)])
+    assert sim.rows == [500_000]
+
+
+def test_a_write_with_encoded_values_commits(sim):
+    sim.session().run("INSERT INTO t VALUES (?)", ManyParams([1]))
+    assert sim.rows == [1]
+
+
+def test_the_size_is_asked_for_without_waiting_for_the_answer_to_open(sim):
+    session = sim.session()
+    sim.fail("OPEN", NOT_LEADER)
+    session.reconnect("to test it")
+    assert sim.count("freelist_count") == sim.count("OPEN") == 2
+
+
+def test_a_missing_database_is_not_asked_for_its_size(sim, tmp_path):
+    with sim.session(create=None, databases=Databases(str(tmp_path / "known"))).elsewhere("missing") as session:
+        assert (session.is_missing(), sim.count("freelist_count")) == (True, 0)
+
+
+def test_a_large_commit_that_could_not_be_sent_marks_nobody(sim):
+    session = sim.session("BEGIN", LARGE_INSERT)
+    breaks = held_up().but(then=lambda: setattr(sim.streams[0], "send", raising(BrokenPipeError())))
+    sim.fail("SELECT total_changes()", breaks)
+    assert (type(failure(session, "COMMIT")), sim.weights, sim.told.warnings) == (errors.TransactionLost, {}, [])
+
+
+def test_a_program_that_ends_during_a_large_commit_is_warned(sim):
+    session = sim.session()
+    sim.fail("COMMIT", None, Fault(SystemExit()))
+    with pytest.raises(SystemExit):
+        session.run(LARGE_INSERT)
+    assert sim.told.warnings == [Facts("goes on")]
+
+
+def test_a_node_whose_commit_the_cluster_lacks_gets_no_write_when_it_leads_again(sim):
+    session = sim.session(exactly_once=True)
+    sim.fail("COMMIT", None, LEADERSHIP_LOST)
+    session.run(LARGE_INSERT)
+    sim.leader = N1
+    assert (type(failure(session, "DELETE FROM t")), len(sim.rows)) == (errors.Refused, 700)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.stale_reads import Voters
@@ -15,6 +16,7 @@ from dqshell.wire.values import ManyParams
 from tests.driver.simulated import BUG, CTRL_C, LEADERSHIP_LOST, N1, NEWEST, STUCK, V1_18_2
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.facts import Facts
+from tests.memory import console
 
 MANY_VALUES = "VALUES " + ", ".join(["(?)"] * 256)
 WITH_CHILD = (
@@ -99,6 +101,12 @@ def test_the_user_is_told_that_drop_table_has_deleted_rows_of_another_table(sim)
 def test_a_delete_that_cascades_is_refused_after_an_ignored_pragma(sim, sql, params):
     session = sim.session(*WITH_CHILD, "BEGIN", "PRAGMA foreign_keys = OFF")
     assert type(failure(session, sql, params)) is errors.Refused
+
+
+def test_a_script_that_goes_on_to_rebuild_a_table_is_stopped_before_the_children_are_lost(sim):
+    script = Interpreter(sim.session(*WITH_CHILD), console(), in_script=True)
+    script.run("CREATE TABLE copy AS SELECT * FROM t; DROP TABLE t; ALTER TABLE copy RENAME TO t;")
+    assert (script.finish(), sim.sqlite.execute("SELECT a FROM child").fetchall()) == (7, [(1,)])
 
 
 def test_foreign_keys_are_deferred_for_the_next_write_although_a_read_comes_first(sim):

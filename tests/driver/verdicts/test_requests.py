@@ -139,6 +139,14 @@ def test_what_crashes_the_server_is_sent_only_if_the_user_insists(sim, unsafe):
     assert (sim.count("VACUUM"), sim.count("temp_store")) == (unsafe, not unsafe)
 
 
+@pytest.mark.parametrize(
+    ("kind", "sql"), [(OLDEST, f"{INSERT} RETURNING a"), (NEWEST, "DELETE FROM sqlite_master"), (NEWEST, "VACUUM")]
+)
+def test_what_the_leader_or_a_silent_member_may_not_survive_is_not_sent(sim, kind, sql):
+    sim.kind, sim.down = kind, {N2}
+    assert (type(failure(sim.session(), sql)), sim.count(sql)) == (errors.EndangersServer, 0)
+
+
 @pytest.mark.parametrize("once", [False, True])
 def test_a_database_is_deleted_in_one_request_whose_loss_leaves_it_unknown(sim, once):
     sim.kind = NEWEST
