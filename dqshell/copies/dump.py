@@ -20,7 +20,6 @@ import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from time import monotonic
 from typing import BinaryIO
 
 from ..cluster.status.target import Target
@@ -50,6 +49,7 @@ from ..errors import (
 )
 from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
+from ..system.deadline import Deadline
 from ..system.interrupts import sleep
 from ..system.log import Logger
 from ..system.progress import PREPARING, ReportProgress, Throttle
@@ -169,9 +169,9 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
 
     Voters may need a moment to answer. Raises NotLeader after `cluster.wait` seconds, or when the leadership is lost.
     """
-    begun = monotonic()
+    deadline = Deadline(cluster.wait)
     while doubt := _why_not_leader(connection, cluster):
-        if connection.closed or monotonic() - begun > cluster.wait:
+        if connection.closed or deadline.has_passed:
             raise _not_leading(connection, doubt)
         progress(f"waiting for a majority to confirm the leader: {doubt}")
         sleep(_PAUSE)
