@@ -6,12 +6,14 @@ import pytest
 
 from dqshell.datadir import recovery
 from dqshell.datadir.data_owner import APP, BARE, Owner
+from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.recovery import Home, next_steps
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Error, ExitCode
 from dqshell.storage.configuration import StoredMember
 from tests.datadir.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until
 from tests.facts import Facts
+from tests.storage import build
 
 NEW = address(9)
 
@@ -53,6 +55,7 @@ def refusal(*homes, **options):
     ("better", "worse"),
     [
         (log(11), log(10)),
+        (log(10), log(10, snapshot(deleted=["old"], half_deleted=["old"]))),
         (log(8, new_term_at=7), log(12)),
         (log(8), log(12, BAD_PAGES)),
         (log(8), log(12, snapshot(sound=False))),
@@ -249,3 +252,16 @@ def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_
 
 def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
     assert recovery.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).obstacles == []
+
+
+@pytest.mark.parametrize(("library", "obstacles"), [("1.18.0", [Facts("old", "crash")]), ("1.18.7", [])])
+def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, obstacles):
+    directory = log(10, lambda directory: directory.deleted.append("old"))
+    assert plan(home(1, directory), library=library).obstacles == obstacles
+
+
+def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_database(tmp_path):
+    files = build.Home(tmp_path)
+    pages = build.first_page(0) + build.page(2)
+    files.snapshot(5).write_bytes(build.compress(build.snapshot_data(old=(pages, b""))))
+    assert not recovery.read_home(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages

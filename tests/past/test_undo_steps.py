@@ -12,9 +12,10 @@ from tests.cli.program import within
 from tests.facts import Facts
 from tests.past.test_undo import run
 from tests.past.test_undo_identity import BOB, DEMOTE, EVE, GUEST, RENAME, REVOKE, SCHEMAS, users
-from tests.past.undoing import History, in_doubt, undo_of, undone
+from tests.past.undoing import History, in_doubt, refused, undo_of, undone
 
 BOB_AGAIN = EVE.replace("eve", "bob")
+LIKE_BOB = "UPDATE users SET name = 'bob', n = 0 WHERE id = 2"
 MISTAKES = DEMOTE, RENAME, BOB, (EVE, GUEST), "UPDATE users SET id = 5 WHERE id = 2", "DELETE FROM users"
 
 
@@ -61,6 +62,35 @@ def test_a_row_that_an_undo_has_exchanged_for_its_successor_does_not_get_its_chi
 def test_a_double_that_was_undone_and_redone_is_still_in_doubt(tmp_path):
     history = History(tmp_path, users(), REVOKE, BOB, BOB_AGAIN)
     assert [history.undo(entry).verdict for entry in (4, 5, 2)] == ["undone", "undone", "in doubt"]
+
+
+def test_an_undo_puts_back_the_double_and_not_the_row_before_it(tmp_path):
+    history = History(tmp_path, users(), REVOKE, BOB, BOB_AGAIN, BOB)
+    assert [history.undo(entry).verdict for entry in (5, 2)] == ["undone", "in doubt"]
+
+
+def test_a_row_that_was_away_between_two_undone_entries_does_not_get_the_children_of_that_time(tmp_path):
+    history = History(tmp_path, (*users(), REVOKE), "UPDATE users SET n = 1 WHERE id = 1", (BOB, EVE), GUEST, REVOKE)
+    history.undo(3)
+    assert history.undo(2, 5) == in_doubt("users 2")
+
+
+@pytest.mark.parametrize(
+    ("later", "end"),
+    [
+        (["ALTER TABLE users ADD c", BOB_AGAIN.replace("0)", "0, 5)")], in_doubt),
+        ([EVE, LIKE_BOB], in_doubt),
+        ([EVE, "UPDATE users SET n = 1", LIKE_BOB], refused),
+    ],
+)
+def test_a_successor_may_be_the_old_row_only_if_it_gets_the_old_values_at_once(tmp_path, later, end):
+    assert undo_of(tmp_path, users(), REVOKE, BOB, *later) == end("users 2")
+
+
+def test_a_name_that_comes_back_with_all_other_values_is_in_doubt(tmp_path):
+    notes = "CREATE TABLE notes(who REFERENCES users (name))", "INSERT INTO notes VALUES ('bob')"
+    later = RENAME, "UPDATE users SET n = 1", LIKE_BOB
+    assert undo_of(tmp_path, (*users(), *notes), "DELETE FROM notes", *later).verdict == "in doubt"
 
 
 @pytest.mark.parametrize(("now", "verdict"), [(-7, "undone"), (8, "refused")])

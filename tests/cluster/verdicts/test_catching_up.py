@@ -6,13 +6,25 @@ import pytest
 
 from dqshell import errors
 from dqshell.cluster.readiness import catch_up as module
-from dqshell.cluster.readiness.catch_up import NoTestWrite, wait_until_caught_up, why_unsafe
+from dqshell.cluster.readiness.catch_up import NoTestWrite, has_version, wait_until_caught_up, why_unsafe
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.wire.files import FileEnd, FileStart
 from tests.cluster.verdicts.test_guards import CLOSES, databases, tables, upgrade_only
-from tests.driver.simulated import CTRL_C, LEADERSHIP_LOST, N1, N2, NEWEST, OLDEST, STUCK, SYNTAX
+from tests.driver.simulated import (
+    BUSY,
+    CTRL_C,
+    LEADERSHIP_LOST,
+    N1,
+    N2,
+    NEWEST,
+    NOT_LEADER,
+    OLDEST,
+    STUCK,
+    SYNTAX,
+    V1_18_1,
+)
 
 
 def version(sim):
@@ -142,8 +154,9 @@ def test_a_test_write_hides_no_vacuum(sim):
     assert version(sim) == before + 1
 
 
-def test_a_test_write_is_repeated_until_it_is_certain(sim):
-    sim.fail("COMMIT", LEADERSHIP_LOST)
+@pytest.mark.parametrize("fault", [LEADERSHIP_LOST, NOT_LEADER, BUSY])
+def test_a_test_write_is_repeated_until_it_is_certain(sim, fault):
+    sim.fail("COMMIT", fault.but(then=lambda: sim.clock.sleep(6)))
     catch_up(sim)
     assert sim.count("schema_version =") == 2
 
@@ -154,3 +167,30 @@ def test_without_a_test_write_the_node_is_not_judged(sim, fault, expected):
     with pytest.raises(expected):
         catch_up(sim)
     assert (sim.count("DUMP"), sim.clock.elapsed < 21) == (0, True)
+
+
+def test_ctrl_c_before_the_commit_ends_the_test_write(sim):
+    sim.fail("schema_version =", CTRL_C)
+    with pytest.raises(errors.Interrupted):
+        catch_up(sim)
+    assert version(sim) == 1
+
+
+@pytest.mark.parametrize("kind", [errors.Interrupted, errors.Abandoned])
+def test_ctrl_c_while_the_caller_reads_the_copy_ends_the_wait(sim, kind):
+    with pytest.raises(kind):
+        wait_until_caught_up(N2, "db", Target([N1], sim.network), sim.told, lambda: fail(kind("interrupted")))
+
+
+def test_half_of_all_versions_count_as_later_because_they_begin_anew():
+    assert [has_version(page(found), 2**31 - 1) for found in (0, 2**30 - 2, 2**30 - 1)] == [True, True, False]
+
+
+def test_a_database_that_is_still_empty_can_be_used(sim):
+    sim.kind, target = NEWEST, Target([N1], sim.network)
+    assert why_unsafe(N2, "empty", target, sim.told) == ""
+    sim.kind, empty = V1_18_1, sim.connect("empty")
+    wait_until_caught_up(
+        N2, "empty", target, sim.told, lambda: page(*empty.execute("PRAGMA schema_version").fetchone())
+    )
+    assert (sim.count("schema_version ="), sim.told.notices) == (1, [])

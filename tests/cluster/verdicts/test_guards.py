@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import pytest
 
 from dqshell import errors
@@ -13,6 +15,7 @@ from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import KINDS
+from dqshell.driver.quirks.write_lock import when_unlocked
 from dqshell.driver.routing.cluster_cache import Databases
 from tests.cluster.views import voters
 from tests.driver.simulated import (
@@ -32,6 +35,7 @@ from tests.driver.simulated import (
     V1_18_1,
     V1_18_2,
 )
+from tests.driver.verdicts.test_unwanted_results import interrupt
 from tests.facts import Facts
 
 CLOSES = CRASH.but(deposes=False)
@@ -270,3 +274,53 @@ def test_an_only_voter_is_not_told_to_transfer_the_leadership(sim):
     sim.sqlite.execute("BEGIN IMMEDIATE")
     problem = problem_of(sim, view=voters(1).view)
     assert (problem, "transfer" in problem.lower()) == (Facts(f"restart {N1}"), False)
+
+
+@pytest.mark.parametrize(("kind", "lines"), [(OLDEST, 0), (V1_18_1, 1), (NEWEST, 1)])
+def test_a_test_write_remembers_its_database_once_unless_the_server_may_have_confused_it(sim, tmp_path, kind, lines):
+    sim.kind, file = kind, tmp_path / "known-databases"
+    file.touch()
+    for _ in range(2):
+        sim.requests.clear()
+        assert (
+            prove_write("db", voters(3).view, Target([N1], sim.network), sim.told, False, Databases(str(file)))[1] == ""
+        )
+    assert (len(file.read_text("utf-8").splitlines()), sim.count("DUMP")) == (lines, 0)
+
+
+@pytest.mark.parametrize("has_leader", [False, True])
+@pytest.mark.parametrize("is_vouched", [False, True])
+@pytest.mark.parametrize("database", ["db", "missing"])
+def test_where_opening_is_a_risk_only_a_name_that_nobody_vouches_for_costs_a_copy(
+    sim, tmp_path, has_leader, is_vouched, database
+):
+    sim.kind, cluster = V1_18_1, voters(3)
+    cluster.nodes[0].is_leader = has_leader
+    known = Databases(str(tmp_path / "known-databases"), vouched=[database] * is_vouched)
+    sim.fail("COMMIT", LEADERSHIP_LOST)
+    with suppress(errors.Refused):
+        prove_write(database, cluster.view, Target([N1], sim.network), sim.told, False, known)
+    assert (sim.count("COMMIT"), sim.count(f"DUMP {database}") == 0) == (database == "db", is_vouched)
+    assert (sim.count("OPEN missing"), known.has_anywhere("db")) == (
+        is_vouched and database != "db",
+        has_leader and database == "db",
+    )
+
+
+def test_no_connection_is_opened_for_the_lock_while_a_result_is_being_discarded(sim, threads, tmp_path):
+    sim.kind, sim.told.works_on = NEWEST, True
+    view, known = voters(3).view, Databases(str(tmp_path / "known-databases"))
+    known.add("db", view.leader.members)
+    interrupt(sim, sim.session(), "SELECT a FROM t", 2)
+    assert database_to_lock(view, sim.network, Policy(databases=known)) == ""
+
+
+def test_a_lock_is_not_waited_for_on_a_connection_that_was_closed(sim):
+    def request():
+        with connection:
+            connection.exec("BEGIN")
+
+    connection = sim.network.connect(N1)
+    sim.fail("BEGIN", BUSY)
+    with pytest.raises(errors.Busy):
+        when_unlocked(connection, request)

@@ -2,11 +2,12 @@
 
 from tests.mutants.area import Area
 
-UNDO = "checks parents later identity script result findings plan rehearsal timestamps".split()
+UNDO = "checks parents later identity script result findings plan".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing ownership old_policies omissions pods".split()
 UNDO_TESTS = "identity references script triggers later reasons steps timestamps".split()
 KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion advice".split()
+KUBE_TESTS += ["side_effects"]
 
 AREAS = {
     "losses": Area(
@@ -19,6 +20,6 @@ AREAS = {
     ),
     "kube": Area(
         sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE} | {"dqshell/system/ordering.py": "*"},
-        tests=[f"tests/kube/test_{name}.py" for name in KUBE_TESTS],
+        tests=["tests/system/test_ordering.py", *(f"tests/kube/test_{name}.py" for name in KUBE_TESTS)],
     ),
 }

@@ -26,7 +26,7 @@ AREAS = {
     ),
     "quorum": Area(
         sources={
-            "dqshell/cluster/status/quorum.py": "* -*.__str__",
+            "dqshell/cluster/status/quorum.py": "* -*.__str__ -*.maintenance",
             "dqshell/cluster/leadership/quorum_check.py": "*",
             "dqshell/cluster/leadership/leadership_round.py": "*",
             "dqshell/cluster/status/findings.py": "*",
