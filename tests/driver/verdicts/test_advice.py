@@ -118,6 +118,17 @@ def test_the_user_is_told_that_an_error_in_a_late_row_has_ended_the_transaction(
     assert (sim.told.notices, session.transaction.is_lost) == ([Facts("rolled back")], True)
 
 
+@pytest.mark.parametrize("voters", [1, 3])
+@pytest.mark.parametrize("request_", ["INSERT INTO t", "OPEN"])
+def test_a_commit_that_stays_in_doubt_names_a_node_only_if_it_is_the_only_voter(sim, voters, request_):
+    sim.members = sim.members[:voters]
+    session = sim.session(exactly_once=True)
+    if request_ == "OPEN":
+        sim.fail(INSERT, DROPPED)
+    sim.fail(request_, CTRL_C)
+    assert (N1 in failure(session, INSERT).advice) == (voters == 1)
+
+
 # The log.
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
+from dqshell.driver.bulk.batch import DEFAULT
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.driver.pep249.executemany import ManyRows
@@ -12,7 +13,7 @@ from dqshell.driver.sessions.counters import Counters
 from dqshell.errors import Outcome
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
-from tests.driver.simulated import LEADERSHIP_LOST
+from tests.driver.simulated import LEADERSHIP_LOST, Fault
 from tests.driver.verdicts.test_many_rows import (
     FULL,
     INSERT,
@@ -122,6 +123,19 @@ def test_a_failed_batch_is_rolled_back_once_although_ctrl_c_comes_just_before_or
     else:
         monkeypatch.setattr(Counters, "succeeded", interrupt)
     assert (type(failed_load(bulk, [1])), sim.count("ROLLBACK"), sim.is_locked) == (errors.Interrupted, 1, False)
+
+
+def test_an_interrupted_batch_is_not_counted(sim):
+    bulk = bulk_of(sim.session())
+    sim.fail(INSERT, Fault(errors.Cancelled()))
+    assert (type(failed_load(bulk, [1])), bulk.applied, bulk.settled, sim.rows) == (errors.Interrupted, 0, 0, [])
+
+
+def test_a_missing_value_gets_the_default_of_its_column(sim):
+    bulk = Bulk(sim.session(), "t", width=1, defaults={0: "6 * 7"})
+    bulk.add([DEFAULT])
+    bulk.flush()
+    assert sim.rows == [42]
 
 
 # executemany

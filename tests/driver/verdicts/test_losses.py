@@ -243,3 +243,10 @@ def test_a_block_whose_transaction_has_ended_does_not_cost_the_temporary_tables(
     with pytest.raises(errors.IntegrityError):
         insert_atomically(session, "INSERT OR ROLLBACK INTO t VALUES (2)")
     assert session.run("SELECT a FROM u").fetchall() == []
+
+
+def test_with_tokens_only_a_commit_ends_a_transaction_that_loses_its_leader(sim):
+    session = sim.session("BEGIN", INSERT, exactly_once=True)
+    sim.fail("SAVEPOINT", LEADERSHIP_LOST)
+    failure(session, "SAVEPOINT a")
+    assert (type(failure(session, OTHER_INSERT)), sim.rows) == (TransactionLost, [])

@@ -247,7 +247,7 @@ def test_a_commit_whose_token_was_not_looked_for_may_still_be_running(sim):
 
 def test_a_large_write_with_a_token_keeps_its_values(sim):
     session = sim.session(exactly_once=True)
-    session.run("INSERT INTO t VALUES (length(?))", [bytes(500_000)])
+    session.run("INSERT INTO t VALUES (length(?)) /* open", [bytes(500_000)])
     assert sim.rows == [500_000]
 
 

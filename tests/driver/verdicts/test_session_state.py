@@ -115,9 +115,11 @@ def test_the_error_of_a_later_page_names_its_query_and_its_node(sim, fault):
     assert (type(error), error.statement, error.node) == (errors.ReadCutOff, MANY_ROWS, N1)
 
 
-def test_the_last_rowid_is_refused_after_a_programs_signal_during_an_insert(sim):
-    session = sim.session()
-    sim.fail(INSERT, Fault(SystemExit(), runs=True))
-    with pytest.raises(SystemExit):
+@pytest.mark.parametrize("fault", [BUG, Fault(SystemExit())])
+def test_an_insert_that_an_exception_has_certainly_stopped_leaves_the_last_rowid(sim, fault):
+    session = sim.session("BEGIN")
+    sim.fail(INSERT, fault)
+    with pytest.raises((errors.Error, SystemExit)):
         session.run(INSERT)
-    assert type(failure(session, "SELECT last_insert_rowid()")) is errors.Refused
+    session.run("ROLLBACK")
+    assert session.run("SELECT last_insert_rowid()").fetchall() == [(0,)]
