@@ -126,9 +126,10 @@ def test_a_failed_batch_is_rolled_back_once_although_ctrl_c_comes_just_before_or
 
 
 def test_an_interrupted_batch_is_not_counted(sim):
-    bulk = bulk_of(sim.session())
-    sim.fail(INSERT, Fault(errors.Cancelled()))
-    assert (type(failed_load(bulk, [1])), bulk.applied, bulk.settled, sim.rows) == (errors.Interrupted, 0, 0, [])
+    bulk = Bulk(sim.session(), "t", width=1)
+    sim.fail(INSERT, None, Fault(errors.Cancelled()))
+    error = failed_load(bulk, range(600))
+    assert (type(error), bulk.applied, bulk.settled, sim.rows) == (errors.Interrupted, 0, 0, [])
 
 
 def test_a_missing_value_gets_the_default_of_its_column(sim):

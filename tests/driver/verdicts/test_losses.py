@@ -247,6 +247,6 @@ def test_a_block_whose_transaction_has_ended_does_not_cost_the_temporary_tables(
 
 def test_with_tokens_only_a_commit_ends_a_transaction_that_loses_its_leader(sim):
     session = sim.session("BEGIN", INSERT, exactly_once=True)
-    sim.fail("SAVEPOINT", LEADERSHIP_LOST)
-    failure(session, "SAVEPOINT a")
+    sim.fail("CREATE TABLE u", LEADERSHIP_LOST)
+    failure(session, "CREATE TABLE u (a)")
     assert (type(failure(session, OTHER_INSERT)), sim.rows) == (TransactionLost, [])
