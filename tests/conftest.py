@@ -27,7 +27,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
-from tests import summary
+from tests import sampling, summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 
@@ -58,6 +58,7 @@ gc.disable()
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(summary)
+    config.pluginmanager.register(sampling)
     config.addinivalue_line("markers", "mixed: chooses the releases of its nodes itself")
     # Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests.
     if config.getoption("hypothesis_profile") != "new":
@@ -213,7 +214,8 @@ def _shared_cluster_is_as_it_was(request: pytest.FixtureRequest) -> Iterator[Non
     """Fail the file that changes it, and not whichever file happens to run later."""
     from dqshell.driver import VOTER, Connection
 
-    is_used = any("cluster" in item.fixturenames and item.module is request.module for item in request.session.items)
+    file = f"{request.node.nodeid}::"
+    is_used = any(item.nodeid.startswith(file) and "cluster" in item.fixturenames for item in request.session.items)
     addresses = request.getfixturevalue("cluster").addresses if is_used else []
     yield
     for address in addresses:

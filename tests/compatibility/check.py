@@ -1,7 +1,7 @@
 """Hold today's program against the released ones: `./dev released [COMMIT...] [OPTION OF PYTEST...]`.
 
 For each release, this runs its own tests (see rewriting.py, selection.py and wording.py), and side_by_side.py with the
-installed release. What fails twice is a difference, and only those in differences.py are allowed.
+installed release. What fails is a difference, and only those in differences.py are allowed.
 
 `newest` is for CI, which also runs today's suite. So it leaves out the files of tests that have not changed since.
 """
@@ -94,13 +94,13 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     variables = {name: value for name, value in os.environ.items() if not name.startswith("XDG_")}
     variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed)}
     print(f"{release}: what it stored and printed", flush=True)
-    failed = run_twice(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
+    failed = run_and_show(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
     print(f"{release}: its own tests, and the examples of its manual", flush=True)
-    return failed | run_twice(release, tree, tests, ["-p", f"tests.{HERE.name}.today", *options], variables)
+    return failed | run_and_show(release, tree, tests, ["-p", f"tests.{HERE.name}.today", *options], variables)
 
 
-def run_twice(release: str, root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:
-    """Run tests. A failure that is not on the list may come from a busy machine, so it is tried again, alone."""
+def run_and_show(release: str, root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:
+    """Run tests. Those that fail, and are not on the list, are run again alone to show how. They count in any case."""
     failed = run(root, tests, [*IN_PARALLEL, "--tb=no", *options], variables)
     known = {test for test in failed if any(one.covers(release, test) for one in DIFFERENCES)}
     if known:
@@ -110,8 +110,8 @@ def run_twice(release: str, root: Path, tests: list[str], options: list[str], va
     print("Once more, what has failed and is not on the list:", flush=True)
     again = run(root, sorted(failed - known), ["--tb=short", *options], variables)
     for test in sorted(failed - known - again):
-        report(f"FLAKY: {test} of {release}")
-    return known | again
+        report(f"FLAKY: {test} of {release}. If the test is at fault, list it in UNRELIABLE with the reason.")
+    return failed
 
 
 def report(line: str) -> None:

@@ -14,6 +14,9 @@ _LEFT_OUT = re.compile(
     r"|tests/repl/.*|.*/test_(completions|failures|guesses|help|man)\.py"  # only for people
     r"|.*/test_(imports|package|pyz|units)\.py"  # how the release was built
 )
+_INCIDENTAL = re.compile(
+    r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$|@pytest\.mark\.(slow|sampled|thorough)"
+)
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _UNFIT = "replaces a part of the program, or waits for the words of a message"
 
@@ -33,13 +36,18 @@ def select(tree: Path) -> list[str]:
 
 
 def unchanged_files(tree: Path, today: Path) -> set[str]:
-    """The files of tests that today's suite has exactly as a release, which is not rewritten yet, has them.
+    """The files of tests that today's suite has as a release, which is not rewritten yet, has them.
 
     The examples of the manual are not in their test's file, so that never counts.
     """
     names = {file.relative_to(tree).as_posix() for file in tree.glob("tests/**/test_*.py")} - {"tests/test_readme.py"}
     kept = (name for name in names if (today / name).exists())
-    return {name for name in kept if (today / name).read_bytes() == (tree / name).read_bytes()}
+    return {name for name in kept if _substance(today / name) == _substance(tree / name)}
+
+
+def _substance(file: Path) -> list[str]:
+    """The lines of a file of tests, without comments, imports from private modules, and marks of its speed."""
+    return [line for line in ast.unparse(ast.parse(file.read_bytes())).splitlines() if not _INCIDENTAL.match(line)]
 
 
 def _is_promised(test: str, reached: set[str]) -> bool:

@@ -92,8 +92,11 @@ def test_without_the_history_nothing_is_checked(tmp_path: Path, monkeypatch: pyt
 def test_only_files_that_are_still_the_same_are_left_to_todays_suite(tmp_path: Path) -> None:
     release = {"same": "a", "changed": "a", "deleted": "a", "readme": "a"}
     today = {"same": "a", "changed": "b", "readme": "a"}
+    release |= {"marked": "def f(): pass", "skipped": "def f(): pass", "public": "from dqshell.driver import a"}
+    today |= {"marked": "@pytest.mark.slow\ndef f(): pass", "skipped": "@pytest.mark.skip\ndef f(): pass"}
+    today |= {"public": "from dqshell.driver.moved import a"}
     for tree, files in ("release", release), ("today", today):
         (tmp_path / tree / "tests").mkdir(parents=True)
         for name, text in files.items():
             (tmp_path / tree / "tests" / f"test_{name}.py").write_text(text)
-    assert unchanged_files(tmp_path / "release", tmp_path / "today") == {"tests/test_same.py"}
+    assert unchanged_files(tmp_path / "release", tmp_path / "today") == {"tests/test_same.py", "tests/test_marked.py"}
