@@ -65,6 +65,7 @@ def balances(engine):
         return connection.scalars(sa.select(Account.balance).order_by(Account.number)).all()
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("query", ["SQLite", "begin=sqlite3", "begin=immediate"])
 def test_threads_change_their_own_rows(engine_with, query):
     engine = engine_with(query)

@@ -338,6 +338,7 @@ PREPARE = {
 }
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("shell", [pytest.param(shell, marks=needs(shell)) for shell in FILES])
 def test_tab_completes_in_a_real_shell(shell: str, fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     (address,) = fresh_cluster(nodes=1).addresses

@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
@@ -154,14 +153,15 @@ def shell(tmp_path: Path, free_port: int, page: str) -> Iterator[Screen]:
         subprocess.run(["dqshell", "sandbox", "down"], env=variables, capture_output=True, check=False)
 
 
-@pytest.mark.parametrize(
-    "page",
-    [
+def with_marks(page: str) -> object:
+    marks = [] if page == "README.md" else [pytest.mark.slow]
+    if page in PAGES[:3]:
         # Where 1.18.2 keeps transactions open although the leadership moved, dqshell warns, and doubts reads.
-        pytest.param(page, marks=[pytest.mark.servers(before="1.18.2", since="1.18.3")] * (page in PAGES[:3]))
-        for page in PAGES
-    ],
-)
+        marks.append(pytest.mark.servers(before="1.18.2", since="1.18.3"))
+    return pytest.param(page, marks=marks)
+
+
+@pytest.mark.parametrize("page", [with_marks(page) for page in PAGES])
 def test_every_console_block_shows_what_happens(page: str, shell: Screen, free_port: int) -> None:
     real = tuple(str(free_port + number) for number in range(len(PORTS)))
     for block in blocks((ROOT / page).read_text("utf-8")):

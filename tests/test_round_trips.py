@@ -168,6 +168,7 @@ def test_parameters_of_the_command_line(databases: Databases) -> None:
     assert tuple(json.loads(done.stdout)[0].values()) == TEXTS
 
 
+@pytest.mark.sampled(6)
 @pytest.mark.parametrize("name", ["csv", "tsv", "json", "jsonl", "xlsx", "csv.gz", "tsv.bz2", "json.xz", "jsonl.zip"])
 @pytest.mark.parametrize("has_header", [False, True])
 def test_files(name: str, has_header: bool, databases: Databases, database: str, tmp_path: Path) -> None:
@@ -190,6 +191,7 @@ def test_files(name: str, has_header: bool, databases: Databases, database: str,
 INSERTS = "".join(f".mode insert {table}\nSELECT * FROM {table};\n" for table in TABLES)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("script", [".dump\n", INSERTS])
 def test_sql(script: str, databases: Databases, database: str) -> None:
     output = console()
@@ -205,6 +207,7 @@ def test_sql(script: str, databases: Databases, database: str) -> None:
     databases.check(database)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dump", [".dump", ".dump --newlines"])
 def test_many_reals_as_sql(dump: str, databases: Databases, database: str) -> None:
     """SQLite misreads the shortest digits of about one number in 3,000."""

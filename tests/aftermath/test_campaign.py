@@ -52,6 +52,7 @@ def runner() -> Iterator[Runner]:
         yield runner
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize(("seed", "use", "ending"), SHORT)
 def test_no_node_is_harmed(runner: Runner, seed: int, use: str, ending: str) -> None:
@@ -70,6 +71,7 @@ def test_every_command_that_talks_to_nodes_is_used() -> None:
     assert {name for name in COMMANDS if name.split()[0] not in WITHOUT_NODES} == used
 
 
+@pytest.mark.slow
 def test_the_campaign_prints_a_summary(capsys: pytest.CaptureFixture[str]) -> None:
     assert campaign.main("--runs 1 --seed 2 --workers 1 --use leader --ending normal".split()) == 0
     assert "0 of 1 runs have failed" in capsys.readouterr().out

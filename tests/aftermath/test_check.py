@@ -27,6 +27,7 @@ def nodes() -> Iterator[Sandbox]:
         yield cluster
 
 
+@pytest.mark.slow
 def test_a_sound_cluster_passes_and_one_with_a_dead_node_does_not(nodes: Sandbox) -> None:
     assert not any(map(newest_snapshot, nodes.nodes))
     check(nodes, DATABASE)

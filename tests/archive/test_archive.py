@@ -321,6 +321,7 @@ def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -
     assert (done.code, "missing" in done.stderr) == (1, True)
 
 
+@pytest.mark.slow
 def test_the_last_transactions_need_only_the_end_of_an_archive(node: RecordedNode, to: Path) -> None:
     for _ in range(9):
         node.fill(10)
@@ -468,6 +469,7 @@ def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: 
     assert {datetime.fromisoformat(one["time"]).timestamp() for one in changes} == {morning}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("ending", ["", ".meta"])
 def test_a_damaged_snapshot_does_not_replace_a_sound_one(
     node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch, ending: str

@@ -36,6 +36,7 @@ def grow(node: RecordedNode, to: Path, when: float | None = None, keeps: int = 9
     assert copy(node, to).code == 0
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("which", [0, 2])
 @pytest.mark.parametrize("options", [(), ("--keep", "30d")])
 def test_a_lost_file_is_copied_again(node: RecordedNode, to: Path, which: int, options: tuple[str, ...]) -> None:
@@ -95,6 +96,7 @@ def test_what_is_removed_is_said(node: RecordedNode, to: Path, age: str, is_kept
     assert (within("--directory", str(to), "--at", "5", "library", "SELECT 1").code == 0) == is_kept
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("wrong", [400 * DAY, 2 * HOUR, -400 * DAY])
 def test_one_wrong_clock_spoils_no_other_time(node: RecordedNode, to: Path, wrong: float) -> None:
     begin = round(time()) - 5 * HOUR

@@ -109,6 +109,7 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
     assert (by_role(three)[0], term_of(three) - term) == (preferred, 1)
 
 
+@pytest.mark.slow
 def test_a_quorum_check_does_not_leave_the_leadership_far_away(three: Sandbox) -> None:
     leader, near, far = by_role(three)
     with far_away(far, 0.05) as via:

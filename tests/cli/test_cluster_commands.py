@@ -107,10 +107,11 @@ def test_leader_follows_from_whichever_node_is_asked(cluster: Sandbox) -> None:
     assert dqshell("-s", f"localhost:{port}", "leader").stdout == f"{cluster.addresses[leader - 1]}\n"
 
 
-def test_transfer_moves_it_once_and_says_how_long_nobody_led(cluster: Sandbox) -> None:
+def test_transfer_moves_it_once_and_says_how_long_nobody_led(cluster: Sandbox, database: str) -> None:
+    assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (n)").code == 0  # to check the new leader with
     old = leader_of(cluster)
     target = cluster.addresses[old % 3]
-    done = dqshell("-s", ",".join(cluster.addresses), "transfer", "--yes", target)
+    done = dqshell("-s", ",".join(cluster.addresses), "transfer", "--yes", target, DQSHELL_DATABASE=database)
     assert done.code == 0
     assert done.stderr == ""
     before, _, gap = done.stdout.partition(", no leader for ")

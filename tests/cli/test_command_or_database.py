@@ -35,6 +35,7 @@ def sh(fresh_cluster, tmp_path):
     return run
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("name", ["archive", "compare", "history", "report"])
 def test_sql_reaches_the_database(sh, name):
     script = f"""
@@ -50,6 +51,7 @@ def test_sql_reaches_the_database(sh, name):
     assert sh(script).split() == ["t", "1", "2", "3", "3", "4"]
 
 
+@pytest.mark.slow
 def test_the_command_leaves_other_input_to_the_shell(sh):
     loop = "while read -r host; do dqshell report; done"
     said = sh(f"printf 'one\\ntwo\\n' > hosts; {loop} < hosts; cat hosts | {loop}")

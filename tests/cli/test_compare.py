@@ -65,6 +65,7 @@ def alter_one(cluster: Sandbox, old: bytes, new: bytes) -> str:
     return address
 
 
+@pytest.mark.slow
 def test_healthy_nodes_are_the_same_while_others_write(cluster: Sandbox, database: str) -> None:
     servers = ",".join(cluster.addresses)
     assert within("-s", servers, database, stdin=SCHEMA).code == 0
@@ -75,6 +76,7 @@ def test_healthy_nodes_are_the_same_while_others_write(cluster: Sandbox, databas
             assert [one["state"] for one in json.loads(done.stdout)] == ["same", "same"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_busy", [True, False])
 def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, database: str, is_busy: bool) -> None:
     cluster = fresh_cluster()
@@ -106,6 +108,7 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     assert f"remove {cluster.directory}" not in stopped.stderr
 
 
+@pytest.mark.slow
 def test_a_read_only_comparison_writes_no_mark_and_blames_only_a_node_that_keeps_up(
     fresh_cluster: ClusterFactory, database: str
 ) -> None:
@@ -121,6 +124,7 @@ def test_a_read_only_comparison_writes_no_mark_and_blames_only_a_node_that_keeps
     assert (busy.code, "DIFFERS" in busy.stdout) == (6, True), busy
 
 
+@pytest.mark.slow
 def test_a_node_that_has_not_applied_its_log_yet_is_compared_afterwards(
     fresh_cluster: ClusterFactory, database: str
 ) -> None:
@@ -137,6 +141,7 @@ def test_a_node_that_has_not_applied_its_log_yet_is_compared_afterwards(
     assert (done.code, states[cluster.addresses[number - 1]]) == (6, "differs")
 
 
+@pytest.mark.slow
 def test_no_node_is_blamed_without_a_third_one(fresh_cluster: ClusterFactory, database: str) -> None:
     """Here the leader is the wrong one, and the other has the only good data that can be reached."""
     cluster = fresh_cluster()
@@ -149,6 +154,7 @@ def test_no_node_is_blamed_without_a_third_one(fresh_cluster: ClusterFactory, da
     assert (done.code, "cannot tell which" in done.stderr, "remove" in done.stderr) == (6, True, False), done
 
 
+@pytest.mark.slow
 def test_an_altered_snapshot_is_found(launcher: list[str], database: str) -> None:
     kept = 100_000  # entries; if the node lagged by more, it would get the leader's snapshot, which repairs it
     with running_sandbox(3, LATENCY_MS, with_snapshots(launcher, 50, kept)) as cluster:
@@ -168,6 +174,7 @@ def test_an_altered_snapshot_is_found(launcher: list[str], database: str) -> Non
         assert found["rows"] == ["update books 217: title 'the title 217' -> 'The title 217'"]
 
 
+@pytest.mark.slow
 def test_an_index_and_a_long_value_are_found_too(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)
@@ -189,6 +196,7 @@ def test_an_index_and_a_long_value_are_found_too(fresh_cluster: ClusterFactory, 
     assert set(found["places"]) >= {"table books", "index titles"}
 
 
+@pytest.mark.slow
 def test_a_node_that_is_silent_or_cut_off_does_not_differ(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)

@@ -165,6 +165,7 @@ def test_a_juju_controller_s_certificate_serves_from_memory(tmp_path: Path, tls_
     assert all(row["online"] for row in json.loads(done.stdout))
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("tls", [False, True])
 def test_the_sandbox_that_stays_is_a_profile_too(tls: bool, tmp_path: Path, free_port: int) -> None:
     from dqshell.sandbox.local import Sandbox

@@ -174,6 +174,7 @@ def test_every_command_takes_the_options_for_messages(name: str) -> None:
     assert options_of(name) >= {"-q", "-v", "--errors", "--log", "--trace"}
 
 
+@pytest.mark.sampled(12)
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
     command = COMMANDS[name].load()

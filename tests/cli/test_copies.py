@@ -136,6 +136,7 @@ def test_a_backup_is_made_and_verified(cluster: Sandbox, servers: str, database:
     assert done.first == Facts(f"error: {path}", "not the original")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["backup", "DATABASE", "copy"], ["dump", "--leader", "DATABASE", "-o", "copy"]])
 def test_a_copy_is_made_again_when_the_leadership_moves(
     words: list[str], fresh_cluster: ClusterFactory, database: str, tmp_path: Path
@@ -253,6 +254,7 @@ MEASURE = "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=
 )
 
 
+@pytest.mark.slow
 def test_the_memory_that_a_copy_needs_does_not_grow_with_it(servers: str, database: str, tmp_path: Path) -> None:
     assert within("-s", servers, database, stdin=SCRIPT.format(400, 100_000)).code == 0
 

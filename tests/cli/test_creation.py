@@ -360,7 +360,7 @@ def test_other_commands_open_no_second_database_where_that_does_harm(
     words: str, cluster: Sandbox, servers: str, new: str, warning: str, file: str
 ) -> None:
     if not warning:
-        pytest.skip("this server can have several")
+        pytest.skip("for servers that cannot have several databases")
     done = within("-s", servers, *words.replace("NEW", new).replace("FILE", file).split())
     assert not is_there(cluster, new), done
     assert (done.code == 0, SEVERAL_DATABASES in done.stderr) == ("restore" in words,) * 2, done

@@ -33,6 +33,7 @@ def no_directory(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("place", ["full_disk", "no_directory"])
 def test_the_node_keeps_its_role_and_gets_no_mark(place: str, cluster: Sandbox, request: pytest.FixtureRequest) -> None:
     state: Path = request.getfixturevalue(place)

@@ -109,6 +109,7 @@ def test_a_dump_loads_without_a_word(loaded: Finished) -> None:
     assert (loaded.code, loaded.stdout, loaded.stderr) == (0, "", "")
 
 
+@pytest.mark.sampled(2)
 @needs_sqlite3
 @pytest.mark.parametrize("query", QUERIES)
 def test_what_comes_back_is_what_sqlite3_holds(query: str, cluster: Sandbox, original: Path, loaded: Finished) -> None:

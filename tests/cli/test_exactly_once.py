@@ -73,6 +73,7 @@ def test_the_question_is_asked_at_a_terminal(cluster: Sandbox, database: str, tm
     assert within("-s", servers, database, ".tables").stdout.split() == [TABLE, "t"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fate", [survive, vanish], ids=["applied", "not applied"])
 def test_one_transaction_of_a_script_settles_its_commit_and_is_run_again(
     fresh_cluster: ClusterFactory, fate: Callable[[Sandbox, int, list[int]], None]
@@ -102,6 +103,7 @@ def test_one_transaction_of_a_script_settles_its_commit_and_is_run_again(
     assert within("-s", servers, "db", "SELECT a FROM t").stdout == "1\n"
 
 
+@pytest.mark.slow
 def test_a_script_is_not_run_again_when_it_has_shown_rows(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)
@@ -283,6 +285,7 @@ def test_what_is_not_kept_of_the_way_to_a_cluster_has_to_be_typed(tmp_path: Path
     assert "type:" in row["error"]
 
 
+@pytest.mark.slow
 def test_each_cluster_is_reached_as_it_was_when_the_doubt_arose(launcher: list[str], tmp_path: Path) -> None:
     with running_sandbox(3, UNHURRIED_MS, launcher, tls=True) as cluster:
         pair = f"cert = '{cluster.cert}'\nkey = '{cluster.key}'"

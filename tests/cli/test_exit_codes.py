@@ -72,6 +72,7 @@ def test_2_bad_usage(cluster: Sandbox, database: str) -> None:
     assert dqshell("-s", servers(cluster), database, "--no-such-option").code == 2
 
 
+@pytest.mark.slow
 def test_3_all_nodes_are_gone_and_each_is_named_with_its_cause(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
     cluster.kill(1)
@@ -164,6 +165,7 @@ def test_7_refused_because_nobody_confirmed_it(cluster: Sandbox) -> None:
     assert leader_of(cluster) == leader
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("statement", "code"), [("SELECT 2", 124), ("INSERT INTO t VALUES (1)", 5)])
 def test_124_a_frozen_leader_with_a_limit_for_statements(
     statement: str, code: int, fresh_cluster: ClusterFactory

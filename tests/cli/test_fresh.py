@@ -33,6 +33,7 @@ def lonely() -> Iterator[str]:
         yield address
 
 
+@pytest.mark.slow
 def test_a_script_says_so_once(lonely: str) -> None:
     done = dqshell("-s", lonely, "db", stdin="SELECT * FROM t;\nSELECT 2;\n")
     assert (done.code, done.stdout) == (0, "1\n2\n")
@@ -57,6 +58,7 @@ def test_an_export_leaves_the_file_as_it_was(lonely: str, tmp_path: Path) -> Non
     assert path.read_text() == "1\n"
 
 
+@pytest.mark.slow
 def test_the_prompt_says_it_below_the_result_and_does_not_wait(lonely: str, tmp_path: Path) -> None:
     with Terminal("-s", lonely, "db", home=tmp_path) as terminal:
         terminal.run(".print ready")

@@ -5,6 +5,8 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
+import pytest
+
 from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
 SILENCE = 2 * AT_ONCE  # seconds for a step with one node: who waits for the frozen one is late
 
 
+@pytest.mark.slow
 def test_what_does_not_concern_the_frozen_node_does_not_wait_for_it(
     fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -28,6 +28,7 @@ def run(cluster, database, tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.sampled(8)
 @pytest.mark.parametrize(
     ("guess", "line"),
     [
@@ -114,7 +115,7 @@ def test_a_migration_without_statements_succeeds_on_a_new_database(run, cluster,
         assert run(f"store {line}").code == 0, "this name resembles the command restore"
     assert run("quite_another '/* nothing */'").code == 0
     assert run("quite_another", "-- nothing\n").code == 0
-    assert run("helth", "-- nothing\n").code == 2
+    assert run("haelth", "-- nothing\n").code == 2, "no other test may create this database"
     with (tmp_path / "empty.sql").open() as empty:
         words = command("-s", cluster.addresses[0], "quite_another")
         subprocess.run(words, stdin=empty, env=surroundings(), check=True, timeout=LIMIT)

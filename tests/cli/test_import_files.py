@@ -49,6 +49,7 @@ def zipped(**members: str) -> bytes:
     return file.getvalue()
 
 
+@pytest.mark.sampled(8)
 @pytest.mark.parametrize(
     ("data", "name", "options"),
     [

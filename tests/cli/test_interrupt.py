@@ -196,6 +196,7 @@ def test_where_nothing_is_unknown_a_signal_ends_the_program_after_it_has_said_so
     assert (done.code, "nothing of it was applied" in done.first) == (-number, True), done
 
 
+@pytest.mark.slow
 def test_a_signal_that_comes_when_all_was_applied_does_not_look_as_if_it_had_ended_that(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -229,6 +230,7 @@ def test_sigterm_in_the_background_of_a_shell_where_ctrl_c_is_ignored(cluster: S
     assert stderr.startswith(b"error: interrupted"), stderr
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("watched", [".watch 0.1 SELECT 'begun'", ".nodes --watch 0.1"])
 @pytest.mark.parametrize("options", [[], ["--transaction"], ["--keep-going"]])
 def test_sigterm_ends_the_whole_script_also_where_ctrl_c_ends_only_a_watch(
@@ -284,6 +286,7 @@ def _stays_partly_filled(session: Session) -> bool:
         return False
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     "words",
     [
@@ -331,6 +334,7 @@ dqshell.start.main()
 """
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("milliseconds", range(0, 200, 20))
 def test_while_the_program_starts(milliseconds: int) -> None:
     """From its first line on: before, it is Python that starts."""

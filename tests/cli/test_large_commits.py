@@ -116,6 +116,7 @@ def test_a_bare_client_damages_the_node(accident: Accident) -> None:
     assert accident.content_when_it_leads() != accident.before
 
 
+@pytest.mark.slow
 def test_a_commit_that_its_token_shows_as_applied_leaves_a_sound_node_without_a_mark(accident: Accident) -> None:
     """One follower comes back. Only the old leader can win its vote, and so commits the entry after all."""
     cluster = accident.cluster
@@ -137,6 +138,7 @@ def test_a_commit_that_its_token_shows_as_applied_leaves_a_sound_node_without_a_
     assert accident.health()[0] == 0
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("sql", ["UPDATE t SET v = 2", "VACUUM"])
 def test_the_node_does_not_lead_before_its_restart(accident: Accident, sql: str) -> None:
     node, servers = accident.node, accident.servers
@@ -175,6 +177,7 @@ def test_a_node_that_may_have_kept_a_vacuum_is_not_asked_for_a_copy(accident: Ac
     assert within("-s", accident.servers, "compare", "d").code == 0
 
 
+@pytest.mark.slow
 def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(accident: Accident) -> None:
     cluster, node, servers = accident.cluster, accident.node, accident.servers
     accident.lose(["UPDATE t SET v = 2"])

@@ -42,6 +42,7 @@ def told(done):
     return done.code, [(error["outcome"], error["resume_from"], error["advice"]) for error in errors]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scene", SCENES)
 def test_at_any_moment_after_the_error(cluster, database, scene):
     word, more, stdin = SCENES[scene]

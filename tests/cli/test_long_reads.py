@@ -107,6 +107,7 @@ def commit_during_the_copy(node: Sandbox, database: str) -> Iterator[None]:
         yield
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("command", ["backup", "export", ".dump"])
 def test_a_copy_that_stalls_ends_no_node_and_shows_one_moment(command, node, filled, tmp_path, monkeypatch) -> None:
     stalls = []
@@ -156,6 +157,7 @@ def test_size_keeps_no_transaction_open_between_its_requests(node, database, mon
     assert (done.code, len(stalls), f"t|table|t|{ROWS}|" in done.stdout) == (0, 1, True), done
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("command", ["backup", "export"])
 def test_a_copy_that_is_killed_ends_no_node(command, node, filled, tmp_path) -> None:
     def has_begun() -> bool:
@@ -169,6 +171,7 @@ def test_a_copy_that_is_killed_ends_no_node(command, node, filled, tmp_path) -> 
     write_and_connect(node, filled)
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_writer_that_keeps_the_lock_prevents_no_copy(command, node, filled, tmp_path) -> None:
     with Session(node.addresses, filled) as writer:
@@ -201,6 +204,7 @@ def test_a_table_that_is_created_meanwhile_is_not_left_out(node, database, monke
     assert ("INSERT INTO v VALUES(5)" in done.stdout, "INSERT INTO t" in done.stdout) == (True, False), done
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le"])
 def test_a_copy_gives_the_same_output_as_the_server(encoding, node, database, monkeypatch) -> None:
     many = """CREATE TABLE q AS WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2001)

@@ -100,6 +100,7 @@ def test_a_limit_for_the_size_of_files(data: dict[str, Path], reader: str) -> No
     assert text_without_damage(done) == Facts("temporary file", "file too large", "ulimit -f")
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("reader", READERS)
 def test_a_limit_for_open_files(data: dict[str, Path], reader: str) -> None:
     words = reader.format(**data).split()

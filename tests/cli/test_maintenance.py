@@ -247,6 +247,7 @@ def test_without_a_record_undrain_says_what_it_can(fresh_cluster: ClusterFactory
     assert f"assign {spare} standby" in done.stderr
 
 
+@pytest.mark.slow
 def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFactory, state: Path) -> None:
     """Each is safe by itself; what is not safe together is refused to one of them, who tries again."""
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=2)

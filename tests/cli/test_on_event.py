@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+import pytest
+
 from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, within
 from tests.conftest import UNHURRIED_MS
@@ -17,6 +19,7 @@ if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
 
+@pytest.mark.slow
 def test_each_event_has_one_command_and_a_slow_one_holds_nothing_up(
     fresh_cluster: ClusterFactory, tmp_path: Path
 ) -> None:

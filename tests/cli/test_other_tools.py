@@ -87,6 +87,7 @@ GUESSES = {
 }
 
 
+@pytest.mark.sampled(16)
 @pytest.mark.parametrize(("guess", "line"), GUESSES.items(), ids=range(len(GUESSES)))
 def test_a_guess_names_a_line_that_is_understood(guess: str, line: str) -> None:
     done = within(*shlex.split(guess))

@@ -81,6 +81,7 @@ def test_a_closed_pipe(node: Sandbox) -> None:
     write_pages(node, "d")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("script", [ALL, f"BEGIN; {ALL}; COMMIT", f"SELECT 1 WHERE 0; SELECT 2 WHERE 0; {ALL}"])
 def test_a_stalled_reader_gets_every_row_later(node: Sandbox, script: str) -> None:
     with Running("-s", node.addresses[0], "d", script) as running:
@@ -134,6 +135,7 @@ def test_a_signal_that_is_sent_twice_counts_once(node: Sandbox) -> None:
     write_pages(node, "d")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["--wait", "a second Ctrl-C"])
 def test_a_result_without_an_end_names_the_node_and_its_restart_helps(node: Sandbox, how: str) -> None:
     address = node.addresses[0]
@@ -185,6 +187,7 @@ print(cursor.fetchone()[0], flush=True)
     write_pages(node, "d")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_ends_the_prompt_and_its_pager_after_the_result(
     node: Sandbox, tmp_path: Path, number: signal.Signals
@@ -255,6 +258,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.slow
 def test_workers_of_multiprocessing_leave_nothing(node: Sandbox, tmp_path: Path) -> None:
     (tmp_path / "worker.py").write_text(WORKER)
     for how in "fork drops_a_cursor", "spawn drops_a_result", "forkserver keeps_a_cursor", "fork leaves_it_to_a_thread":

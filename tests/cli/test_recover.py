@@ -55,6 +55,7 @@ def homes(cluster: Sandbox) -> list[str]:
     return [node.home for node in cluster.nodes[:2]]
 
 
+@pytest.mark.slow
 def test_two_of_five_go_on(broken: Sandbox) -> None:
     first, second, *lost = broken.addresses
     keep = ["--keep", f"{first},{second}"]

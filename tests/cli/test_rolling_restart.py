@@ -153,6 +153,7 @@ def test_a_dry_run_and_a_run_without_yes_change_nothing(cluster: Sandbox, tmp_pa
     assert (term_of(cluster), site.asked, list(tmp_path.rglob("*.json"))) == (term, [], [])
 
 
+@pytest.mark.slow
 def test_the_command_gets_its_node_by_the_environment(site: Site) -> None:
     node = site.follower
     done = site.roll(node, "--exec", f'cat; echo "<$NODE $NODE_HOST $NODE_NAME $OTHER>"; {site.command}', OTHER="kept")
@@ -160,6 +161,7 @@ def test_the_command_gets_its_node_by_the_environment(site: Site) -> None:
     assert f"<{node} 127.0.0.1 127.0.0.1 kept>" in done.stderr
 
 
+@pytest.mark.slow
 def test_without_a_command_it_asks_the_person(site: Site) -> None:
     node = site.follower
     words = "rolling-restart", "-qy", "--stable", "0", node
@@ -170,6 +172,7 @@ def test_without_a_command_it_asks_the_person(site: Site) -> None:
         assert running.finish().code == 0
 
 
+@pytest.mark.slow
 def test_a_machine_that_is_slow_to_go_down_is_waited_for_and_not_told_again(site: Site) -> None:
     site.reboot = do_nothing
     words = "--exec", site.command.replace("exit 255", "exit 0"), "-f", "json"
@@ -187,6 +190,7 @@ def test_a_machine_that_is_slow_to_go_down_is_waited_for_and_not_told_again(site
     assert (done.code, states(done), sorted(site.asked)) == (0, ["done"] * 3, site.cluster.addresses), done
 
 
+@pytest.mark.slow
 def test_a_machine_that_does_not_come_back_stops_it(site: Site) -> None:
     site.reboot = lambda address, _: site.cluster.kill(site.number(address))
     done = site.roll("--wait", "1.5", "-f", "json")
@@ -204,6 +208,7 @@ def test_a_command_that_has_failed_runs_again_with_a_warning(site: Site) -> None
     assert (done.code, done.stderr, site.asked) == (0, Facts("warning", node, "trying again"), [node]), done
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=slow)])
 def test_an_interrupted_run_goes_on_and_restarts_no_node_twice(site: Site, ending: int) -> None:
     def reboot(address: str, process: Popen[bytes]) -> None:
@@ -253,6 +258,7 @@ def test_a_state_that_cannot_be_read_or_written_stops_it(site: Site) -> None:
     assert (done.code, done.first, len(site.asked)) == (2, Facts("cannot write"), 1), done
 
 
+@pytest.mark.slow
 def test_while_it_waits_nobody_else_takes_a_node_down_or_fools_it(site: Site, tmp_path: Path) -> None:
     node = site.follower
     others: list[Finished] = []
@@ -350,6 +356,7 @@ def test_a_command_that_still_runs_is_waited_for_also_by_the_next_run(site: Site
     assert (site.roll(*words).code, site.asked) == (0, [node])
 
 
+@pytest.mark.slow
 def test_a_write_transaction_may_end_before_the_leadership_moves(site: Site) -> None:
     results: list[Any] = []
     with Session(site.cluster.addresses, "shop", create=True) as session:

@@ -38,6 +38,7 @@ def follow(site, advice):
         assert done.code == 0, done
 
 
+@pytest.mark.slow
 def test_a_node_stays_drained_for_everybody_until_it_is_ready(site, tmp_path):
     node, gate = site.follower, tmp_path / "gate"
     other = next(address for address in site.cluster.addresses if address != node)
@@ -69,6 +70,7 @@ def test_a_check_that_hangs_is_killed_and_undrain_gives_the_run_up(site, tmp_pat
     assert (done.code, done.stderr, sorted(site.asked[2:])) == (0, Facts("was given up"), site.cluster.addresses), done
 
 
+@pytest.mark.slow
 def test_a_weight_that_the_program_sets_at_its_start_stays(site):
     def reboot(address, process):
         process.kill()
@@ -139,6 +141,7 @@ def test_the_advice_of_undrain_on_another_machine_leaves_three_voters(fresh_clus
     assert sorted(site.roles_and_weights()) == [("stand-by", 0), *[("voter", 0)] * 3]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("command", ["transfer --away-from", "drain --no-proof", "remove --no-proof"])
 def test_every_handover_lets_a_running_write_end(site, command):
     assert site.run("shop", "CREATE TABLE t (n)", DQSHELL_CREATE="").code == 0
@@ -178,6 +181,7 @@ def beat(lxd, address, when):
     assert done.code == 0, done
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last", ["-5 seconds", pytest.param("-1 hour", marks=slow)])
 def test_the_roles_are_left_to_the_application_and_its_next_heartbeat_is_waited_for(lxd, last):
     before = lxd.roles_and_weights()
@@ -195,6 +199,7 @@ def test_the_roles_are_left_to_the_application_and_its_next_heartbeat_is_waited_
     assert (done.code, "not checked" in done.stderr, lxd.roles_and_weights()) == (0, False, before), done
 
 
+@pytest.mark.slow
 def test_no_node_goes_down_while_the_application_misses_another(lxd, monkeypatch):
     monkeypatch.setattr("dqshell.cluster.readiness.application.ROUNDS", 0.0)
     beat(lxd, lxd.cluster.addresses[3], "-1 hour")
@@ -203,6 +208,7 @@ def test_no_node_goes_down_while_the_application_misses_another(lxd, monkeypatch
     assert lxd.run(*LXD, "-q", "drain", "--dry-run", lxd.follower).stderr == Facts("warning", "as offline")
 
 
+@pytest.mark.slow
 def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd):
     node = lxd.follower
     beat(lxd, node, "-1 hour")
@@ -211,6 +217,7 @@ def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd
     assert (done.code, done.stderr) == (0, Facts("not checked", "until all are upgraded")), done
 
 
+@pytest.mark.slow
 def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
     """Released versions have drained LXD as they drain a plain cluster."""
     monkeypatch.setattr("dqshell.cluster.readiness.application.ROUNDS", 0.0)
@@ -223,6 +230,7 @@ def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, m
     assert ({row["weight"] for row in rows}, list(lxd.home.rglob("drained/*.json"))) == ({0}, [])
 
 
+@pytest.mark.slow
 def test_a_voter_that_must_not_lead_does_not_stop_a_run_if_the_application_has_a_substitute(lxd):
     assert lxd.run("db.bin", "UPDATE nodes SET state = 2").code == 0
     done = lxd.roll(*LXD, "-q", lxd.follower)
@@ -248,6 +256,7 @@ def test_a_voter_that_the_application_has_chosen_meanwhile_does_not_fail_the_nex
     assert (done.code, sorted(lxd.asked)) == (0, [second, third]), done
 
 
+@pytest.mark.slow
 def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster, tmp_path, monkeypatch) -> None:
     cluster = fresh_cluster(1, spares=1)
     site, spare = Site(cluster, tmp_path), cluster.addresses[1]

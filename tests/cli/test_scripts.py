@@ -156,6 +156,7 @@ def test_a_leader_that_dies_takes_the_one_transaction_along(fresh_cluster: Clust
     assert within("-s", servers, "db", "SELECT count(*) FROM t").stdout == "0\n"
 
 
+@pytest.mark.slow
 def test_where_nobody_confirms_the_one_commit_it_is_unknown(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=200)  # the leader leads on for 3 s, in which the COMMIT must arrive
     servers = ",".join(cluster.addresses)
@@ -190,6 +191,7 @@ def test_queries_that_are_sent_ahead_are_not_run_again_when_their_node_dies(
     assert re.search(r"line 2: .*; the result is incomplete", done.first)
 
 
+@pytest.mark.slow
 def test_scripts_of_many_queries_do_not_notice_that_leadership_moves(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     servers = ",".join(cluster.addresses)
@@ -385,6 +387,7 @@ def test_a_very_long_line_is_a_line_like_others(size: int, servers: str, databas
     assert done.first.startswith('error: line 2: near "SELEC"')
 
 
+@pytest.mark.slow
 def test_very_many_statements_on_one_line_need_no_memory(servers: str, database: str) -> None:
     statements = "SELECT 1;" * 300_000
     done = dqshell("-s", servers, database, "--resume-from", "299999", stdin=statements)
@@ -417,6 +420,7 @@ def to_a_full_disk(servers, database, script, *options):
 LONG_RESULT = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 50000) SELECT n FROM c;"
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("options", [(), ("--keep-going",)])
 @pytest.mark.parametrize("query", ["SELECT 1;", LONG_RESULT, f"SELECT 1;\nSELECT 2;\n{LONG_RESULT}"])
 @pytest.mark.parametrize("around", [("", ""), ("BEGIN; INSERT INTO t VALUES (500);", "COMMIT;")])

@@ -180,6 +180,7 @@ def test_a_copy_by_rows_has_everything_that_one_by_pages_has(nodes, database, tm
         assert rows(tmp_path / "rows.db", sql) == rows(tmp_path / "pages.db", sql), sql
 
 
+@pytest.mark.sampled(1)
 @crashing
 @pytest.mark.parametrize("is_automatic", [False, True])
 def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nodes, database, dumps, tmp_path) -> None:
@@ -202,6 +203,7 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
         assert run(nodes, *words).code == 0
 
 
+@pytest.mark.slow
 @crashing
 def test_a_follower_that_has_not_received_the_cure_is_given_time(
     fresh_cluster, launcher, free_port, database, tmp_path, monkeypatch
@@ -319,6 +321,7 @@ def test_a_request_that_kills_a_node_reaches_no_other(
     assert done.stderr == Facts(killed[0], "may have crashed the node")
 
 
+@pytest.mark.sampled(3)
 @crashing
 @pytest.mark.parametrize("was_vacuumed", [False, True])
 @pytest.mark.parametrize("what", ["import", "late key", "bad file", "restore", "batches"])

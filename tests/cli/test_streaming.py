@@ -113,6 +113,7 @@ def memory_of(rows: int, mode: str, servers: str, database: str) -> float:
     return int(done.stdout) / 1024
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("mode", ["csv", "jsonl", "box", "table --exact-widths", "line"])
 def test_memory_does_not_grow_with_a_result(mode: str, servers: str, database: str) -> None:
     small, large = (memory_of(rows, mode, servers, database) for rows in (5_000, 60_000))

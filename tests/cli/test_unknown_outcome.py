@@ -57,6 +57,7 @@ def lead_again(cluster: Sandbox, number: int) -> None:
     wait_until(lambda: within("-s", address, "transfer", "--yes", address).code == 0, "the old leader does not lead")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("fate", "applied"), [(survive, True), (vanish, False)])
 def test_after_the_test_write_a_select_tells_the_final_outcome(
     three_nodes: Sandbox,  # noqa: F811

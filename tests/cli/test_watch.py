@@ -104,6 +104,7 @@ def test_the_screen_follows_what_becomes_of_the_nodes(fresh_cluster: ClusterFact
         assert not live.is_hidden
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("end", ["q", "Ctrl-C", "SIGTERM", "SIGHUP"])
 def test_the_terminal_is_given_back_as_it_was(end: str, cluster: Sandbox, tmp_path: Path) -> None:
     with Live(cluster, tmp_path) as live:
@@ -141,6 +142,7 @@ def test_a_dumb_terminal_gets_a_line_for_every_change(cluster: Sandbox, tmp_path
         assert live.wait_for_end() == 130
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("key", ["q", CTRL_C])
 def test_at_the_prompt_it_is_the_same_and_leads_back_there(
     key: str, cluster: Sandbox, database: str, tmp_path: Path

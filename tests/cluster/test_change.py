@@ -230,6 +230,7 @@ def test_an_order_without_an_answer_may_still_be_followed_though_it_is_too_dange
     assert caught.value.message == Facts("no answer within 9 s", "may still happen", "not retried")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", ["lost", "accepted"])
 def test_a_later_answer_does_not_settle_what_an_earlier_one_left_open(
     first: str, fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
@@ -354,6 +355,7 @@ def test_of_two_operators_at_the_same_time_both_get_what_they_want(fresh_cluster
     assert roles(cluster)[3:] == ["voter", "stand-by"]
 
 
+@pytest.mark.slow
 def test_a_voter_that_hangs_is_given_up_in_time_and_may_still_catch_up(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
     plan = spare_becomes(cluster, VOTER)

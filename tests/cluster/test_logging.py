@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
 
+@pytest.mark.slow
 def test_maintenance_and_recovery_log_no_value(
     fresh_cluster: ClusterFactory, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -36,6 +36,7 @@ def works(members: list[Member]) -> bool:
     return 2 * sum(member.online for member in voters) > len(voters)
 
 
+@pytest.mark.slow
 def test_a_plan_that_nothing_is_said_against_keeps_the_quorum_and_a_leader_at_every_step() -> None:
     count = 0
     for members in led_clusters():
@@ -122,6 +123,7 @@ def test_a_drain_without_a_substitute_does_the_best_that_can_be_done() -> None:
                 assert Standing(plan.meanwhile).tolerates == best, (node, members)
 
 
+@pytest.mark.slow
 def test_nodes_that_are_drained_one_after_the_other_may_all_be_down_at_once() -> None:
     count = refused = 0
     for members in led_clusters():

@@ -131,6 +131,7 @@ def test_one_node_of_the_cluster_is_enough_to_ask(cluster: Sandbox) -> None:
     assert leader_of(cluster) == new
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("state", ["killed", "paused"])
 def test_a_target_that_does_not_answer_is_refused(state: str, fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
@@ -260,6 +261,7 @@ def test_where_somebody_else_was_faster_the_leadership_still_gets_to_where_it_wa
     assert leads(second)
 
 
+@pytest.mark.slow
 def test_a_target_that_freezes_at_the_last_moment_may_still_take_over_when_it_wakes(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -302,6 +304,7 @@ def misled(cluster: Sandbox) -> TransferPlan:
     return TransferPlan(planned.view, planned.leader, expected)
 
 
+@pytest.mark.slow
 def test_a_target_that_was_demoted_meanwhile_is_refused_and_somebody_else_does_where_nobody_was_named(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -469,6 +472,7 @@ def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_not
         plan(look(cluster.addresses), here, away_from=here)
 
 
+@pytest.mark.slow
 def test_where_the_transfer_fails_the_next_voter_is_tried(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     planned = plan(look(cluster.addresses), None)

@@ -401,6 +401,7 @@ def test_a_script_without_statements_can_be_interrupted(shell: Shell) -> None:
     assert shell.interpreter.exit_code == 130
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("mode", ["list", "csv", "tsv", "insert", "json", "table"])
 def test_queries_that_are_sent_together_look_as_they_do_alone(cluster, database, mode) -> None:
     queries = ["SELECT 1 a", "SELECT 2 a", "SELECT 3 a", "SELECT 4 a", "SELECT 5 b, 'x y' c", "SELECT 6 d WHERE 0"] * 2

@@ -126,6 +126,7 @@ def test_a_dump_writes_over_nothing(taken: str, cluster: Sandbox, database: str,
     assert (tmp_path / (database + taken)).read_bytes() == b"mine"
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("way", ["fin", "rst", "silence"])
 def test_a_copy_that_is_cut_off_leaves_nothing_behind(
     way: str, cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -162,6 +163,7 @@ def test_a_backup_is_one_private_file_with_all_that_was_committed(
     assert verify(str(path), silence).sha256 == manifest["sha256"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["backup", "dump"])
 def test_a_copy_from_a_new_leader_has_what_the_old_one_committed_last(
     way: str, fresh_cluster: ClusterFactory, database: str, tmp_path: Path
@@ -194,6 +196,7 @@ def test_a_copy_from_a_new_leader_has_what_the_old_one_committed_last(
         cluster.start(killed)
 
 
+@pytest.mark.slow
 def test_a_backup_under_way_of_writes_is_consistent(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     """Two tables get the same number in one transaction, and a third connection leaves one open."""
     with Session(cluster.addresses, database) as session:
@@ -226,6 +229,7 @@ def test_a_backup_under_way_of_writes_is_consistent(cluster: Sandbox, database: 
         writer.join()
 
 
+@pytest.mark.slow
 def test_a_leader_that_is_cut_off_gives_no_backup_unless_it_is_named(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path
 ) -> None:
@@ -250,6 +254,7 @@ def test_a_leader_that_is_cut_off_gives_no_backup_unless_it_is_named(
     assert len(rows_of(tmp_path / "copy.db")) == 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_moved", [False, True])
 def test_a_backup_waits_until_voters_answer_again(
     has_moved: bool, fresh_cluster: ClusterFactory, database: str, tmp_path: Path

@@ -85,6 +85,7 @@ def test_a_text_that_the_server_takes_for_a_number_does_not_change_in_silence(no
     assert (done.code, "not restored exactly: in t.n" in done.stderr) == (int(is_changed), is_changed), done
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("largest", [restore.LARGEST, 0], ids=["in one transaction", "in batches"])
 def test_a_row_may_have_more_values_than_old_servers_count(
     largest: int, node: Sandbox, monkeypatch: pytest.MonkeyPatch

@@ -153,6 +153,7 @@ def test_every_command_is_run_here() -> None:
     assert {name for name in COMMANDS if name.split()[0] not in WITHOUT_NODES} - used == {"kube", "plan"}
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("name", ALL_USES)
 def test_a_command_does_only_what_it_has_declared(name: str, site: Site, tmp_path: Path, monkeypatch) -> None:
     use = ALL_USES[name]
@@ -173,6 +174,7 @@ def test_a_command_does_only_what_it_has_declared(name: str, site: Site, tmp_pat
         assert (done.code in codes, set(actions) - allowed) == (True, set()), f"{line}: {done}"
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize(
     ("line", "expected"),
     [

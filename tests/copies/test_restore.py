@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
-pytestmark = pytest.mark.slow
 
 SCHEMA = """
 PRAGMA user_version = -7;
@@ -309,6 +308,7 @@ def test_a_leader_that_dies_leaves_what_was_there_before(
     assert tables(cluster, database) == ["parents", "t"]
 
 
+@pytest.mark.slow
 def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, database: str, tmp_path: Path) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     path = many_rows(tmp_path / "many.db", 100)
@@ -325,6 +325,7 @@ def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, da
     assert caught.value.advice.startswith("Either the whole file was restored, or nothing was")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("largest", "fate"),
     [(restore.LARGEST, survive), (restore.LARGEST, vanish), (0, survive), (0, vanish)],
@@ -375,6 +376,7 @@ def test_the_table_of_tokens_is_neither_restored_nor_replaced(cluster: Sandbox, 
     assert fetch(cluster, database, f"SELECT * FROM {TABLE}") == []
 
 
+@pytest.mark.slow
 def test_batches_go_on_with_the_next_leader(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -401,6 +403,7 @@ def test_batches_go_on_with_the_next_leader(
     assert fetch(cluster, database, "SELECT count(*), sum(n) FROM t") == [(50_000, 50_000 * 50_001 // 2)]
 
 
+@pytest.mark.slow
 def test_of_two_at_once_one_is_refused(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     path = many_rows(tmp_path / "many.db", 5_000)
     outcomes: list[object] = []

@@ -160,6 +160,7 @@ def test_of_two_restores_the_later_one_wins_and_the_other_says_so(node):
     assert is_like(node, "later.db")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("cleans_up", [True, False], ids=["interrupted", "killed"])
 def test_without_room_the_old_content_is_saved_and_both_ways_out_work(node, monkeypatch, cleans_up):
     monkeypatch.setattr(restore, "ROOM", 0)

@@ -33,6 +33,7 @@ def as_backup(source: Path, path: Path) -> None:
         publish(main, manifest, str, "library", "a.invalid:9001", "leader", 0)
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("seed", range(int(os.environ.get("DQSHELL_TEST_SEEDS", "8"))))
 def test_every_value_comes_back_with_its_type_and_its_bytes(
     seed: int, fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -70,7 +70,7 @@ def last(home: Path) -> int:
     return read_directory(str(home)).last.index
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 def test_an_undo_ends_in_the_state_before_the_recovery(home: Path) -> None:
     members = listed(home)
     assert within(*RECOVER, str(home)).code == 0
@@ -83,7 +83,7 @@ def test_an_undo_ends_in_the_state_before_the_recovery(home: Path) -> None:
         assert (done.code, "already undone" in done.stderr) in ((0, False), (2, True)), done
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 def test_a_recovery_says_all_that_the_first_one_would_have_said(home: Path) -> None:
     members = listed(home)
     for _ in after_each_kill(home, *RECOVER):
@@ -96,7 +96,7 @@ def test_a_recovery_says_all_that_the_first_one_would_have_said(home: Path) -> N
         assert (last(home), listed(home)) == (3, members)
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 def test_a_recovery_after_a_killed_undo_is_what_the_next_undo_takes_back(home: Path) -> None:
     members = listed(home)
     assert within(*RECOVER, str(home)).code == 0

@@ -38,6 +38,7 @@ def inspected(home: Path, key: str = "damage") -> list[dict[str, str]]:
     return json.loads(within("inspect", "-f", "json", str(home)).stdout)[0][key]
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("file", "text", "advice"),
     [
@@ -107,6 +108,7 @@ def test_what_only_a_damaged_directory_has_is_announced(tmp_path: Path) -> None:
     assert "nothing" not in done.stdout
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.thorough
 @pytest.mark.parametrize("file", [f"{5:016}-{6:016}", "snapshot-1-4-77", "metadata1", "info.yaml"])
 def test_a_file_that_may_not_be_read_is_not_lost(home: Path, file: str) -> None:

@@ -208,7 +208,7 @@ def kill() -> None:
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.parametrize("event", [fail, interrupt, kill])
 def test_whatever_happens_it_is_the_old_directory_or_the_new_one(home: Path, event: Callable[[], None]) -> None:
     number, seen = 0, set()
@@ -242,7 +242,7 @@ def test_a_file_system_that_cannot_exchange_names(home: Path, monkeypatch: pytes
     assert state(home) == "old"
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 def test_killed_between_two_renames_the_old_directory_gets_its_name_back(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

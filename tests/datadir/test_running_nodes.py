@@ -62,6 +62,7 @@ def writer(launcher: list[str]) -> Iterator[Writer]:
             found.stop()
 
 
+@pytest.mark.slow
 def test_a_backup_has_all_that_was_confirmed(writer: Writer, tmp_path: Path) -> None:
     place = DataPlace(writer.home, writer.home)
     for number in range(ROUNDS):

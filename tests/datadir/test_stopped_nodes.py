@@ -94,6 +94,7 @@ def query(path: Path, sql: str) -> list[tuple[object, ...]]:
         return connection.execute(sql).fetchall()
 
 
+@pytest.mark.slow
 def test_running_nodes_are_recognised_and_their_writes_are_no_damage(killed: Killed) -> None:
     for one in killed.alive:
         assert one.running
@@ -101,6 +102,7 @@ def test_running_nodes_are_recognised_and_their_writes_are_no_damage(killed: Kil
         assert one.member
 
 
+@pytest.mark.slow
 def test_killed_nodes_are_sound_and_have_what_the_cluster_answered(killed: Killed, tmp_path: Path) -> None:
     inspections = [inspect(DataPlace(str(home), home.name)) for home in killed.homes]
     newest = compare(inspections)
@@ -123,6 +125,7 @@ def test_killed_nodes_are_sound_and_have_what_the_cluster_answered(killed: Kille
     assert killed.confirmed <= counts[inspections.index(newest)] <= killed.confirmed + 1
 
 
+@pytest.mark.slow
 def test_any_damage_is_named_and_the_rest_can_be_read(killed: Killed, tmp_path: Path) -> None:
     chance = random.Random(17)
     for path in [path for home in killed.homes for path in home.glob("open-*")]:
@@ -176,6 +179,7 @@ def start_and_stop(home: Path, launcher: list[str]) -> None:
         assert process.communicate(timeout=LIMIT)[0] == "stopped\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["covered segment", "snapshot", "open segment that was cut off", "copied segment"])
 def test_a_node_starts_after_what_the_advice_says(
     killed: Killed, tmp_path: Path, launcher: list[str], case: str

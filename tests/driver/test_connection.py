@@ -717,6 +717,7 @@ def test_an_answer_that_ends_too_early_is_no_answer(name: str) -> None:
         peer.hangs_up()
 
 
+@pytest.mark.slow
 def test_a_real_result_that_ends_too_early_shows_its_first_rows_and_no_more(
     connection: Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -67,6 +67,7 @@ STATEMENTS = (
 )
 
 
+@pytest.mark.slow
 def test_damaged_answers_end_in_one_clear_error(
     fresh_cluster: ClusterFactory, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -136,6 +137,7 @@ main()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sql", "code"), [("INSERT INTO t VALUES (2)", ExitCode.UNKNOWN), ("SELECT 2 FROM t", ExitCode.FAILED)]
 )

@@ -98,6 +98,7 @@ def begun(
     return session
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("way", [AUTOCOMMIT, COMMIT, RELEASE], ids=["autocommit", "commit", "release"])
 @pytest.mark.parametrize("fate", [survive, vanish])
 def test_a_lost_leadership_is_settled(
@@ -134,6 +135,7 @@ def test_a_lost_leadership_is_settled(
     assert rows_by_number(nodes, database) == {3: 1} | ({2: 1} if applied else {})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [AUTOCOMMIT, COMMIT], ids=["autocommit", "commit"])
 def test_what_reaches_a_deposed_leader_late_is_not_applied_twice(
     nodes: Sandbox, database: str, way: tuple[list[str], str]

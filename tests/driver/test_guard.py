@@ -217,6 +217,7 @@ def kill(victim: Victim, killer: Killer, fatal: str, database: str) -> None:
     victim.revive()
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize("killer", KILLERS, ids=lambda killer: killer.fatal)
 def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: Killer, database: str) -> None:
     fatal = killer.fatal.format(database=database)
@@ -253,6 +254,7 @@ def test_what_would_spill_to_a_file_is_kept_in_memory(victim: Victim, killer: Ki
     assert victim.pid == pid
 
 
+@pytest.mark.slow
 def test_what_is_harmless_is_not_refused(victim: Victim, database: str) -> None:
     pid = victim.pid
     for number, sql in enumerate(HARMLESS):

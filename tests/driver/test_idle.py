@@ -64,6 +64,7 @@ def test_a_reader_notices_nothing_if_nobody_has_written(session: Session, other:
     assert other.run("SELECT n FROM t").fetchall() == [(1,), (3,)]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("when", ["before the limit", "after it"])
 @pytest.mark.parametrize(("sql", "error"), [("SELECT n FROM t", TransactionLost), ("UPDATE t SET n = 9", BusySnapshot)])
 def test_a_reader_cannot_go_on_if_somebody_has_written(

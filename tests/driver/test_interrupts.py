@@ -60,6 +60,7 @@ def possible(steps: list[Step], said: list[tuple[Outcome, bool, bool]]) -> list[
     return lasting
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize("times", [1, 2])
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_what_is_said_is_true_wherever_an_interrupt_comes(

@@ -178,6 +178,7 @@ def test_when_all_nodes_are_dead_that_is_said_at_once(three_nodes: Sandbox) -> N
     assert all("connection refused" in line for line in caught.value.report)
 
 
+@pytest.mark.slow
 def test_a_lost_majority_is_counted(three_nodes: Sandbox) -> None:
     three_nodes.kill(2)
     three_nodes.kill(3)
@@ -193,6 +194,7 @@ def test_a_lost_majority_is_counted(three_nodes: Sandbox) -> None:
     assert "connection refused" in report[three_nodes.addresses[1]]
 
 
+@pytest.mark.slow
 def test_a_session_waits_for_the_majority_to_come_back(three_nodes: Sandbox, database: str) -> None:
     with Session(three_nodes.addresses, database, limits=Limits(wait=LIMIT)) as session:
         session.run("CREATE TABLE t (n)")

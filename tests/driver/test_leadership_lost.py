@@ -51,6 +51,7 @@ def vanish(cluster: Sandbox, leader: int, followers: list[int]) -> None:
     cluster.resume(leader)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("name", WRITES)
 @pytest.mark.parametrize(("fate", "rows"), [(survive, 1), (vanish, 0)])
 def test_a_lost_leadership_is_an_unknown_outcome(

@@ -335,11 +335,12 @@ def run_cell(cluster: Sandbox, moment: Callable[[Cell], None], event: Callable[[
 
 
 @pytest.fixture(scope="module")
-def matrix(launcher: list[str]) -> dict[str, Cell]:
-    """All cells, by their ids."""
+def matrix(launcher: list[str], request: pytest.FixtureRequest) -> dict[str, Cell]:
+    """The cells whose tests are run, by their ids."""
     waiting: SimpleQueue[int] = SimpleQueue()
-    for number in range(len(CELLS)):
-        waiting.put(number)
+    for item in request.session.items:
+        if item.function is test_what_is_said_is_true:
+            waiting.put(IDS.index(item.callspec.params["name"]))
     cells: dict[str, Cell] = {}
 
     def work() -> None:
@@ -363,8 +364,7 @@ def matrix(launcher: list[str]) -> dict[str, Cell]:
 
 def show(cells: dict[str, Cell]) -> None:
     """Print the matrix: what happened, what was said, what the cluster holds."""
-    for name in IDS:
-        cell = cells[name]
+    for name, cell in sorted(cells.items()):
         died = f", died: {cell.dead}" if cell.dead else ""
         print(f"\n{name}  ({cell.took:.1f} s{died})")
         lines = [("said", line) for line in cell.said] + [("notice", line) for line in cell.notices.heard]
@@ -372,6 +372,7 @@ def show(cells: dict[str, Cell]) -> None:
             print(f"  {kind:>6}: {line}")
 
 
+@pytest.mark.sampled(10)
 @pytest.mark.parametrize("name", IDS)
 def test_what_is_said_is_true(matrix: dict[str, Cell], name: str) -> None:
     cell = matrix[name]

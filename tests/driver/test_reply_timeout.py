@@ -27,6 +27,7 @@ class Told(Notices):
         self.stuck_at.append(message)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("trusting")
 @pytest.mark.parametrize(
     ("limits", "sql", "kind", "code"),

@@ -54,6 +54,7 @@ def result(connection, sql, values):
         return "rejected"
 
 
+@pytest.mark.slow
 def test_many_parameters_mean_what_few_do(both):
     for each in both:
         each.execute("CREATE TABLE t (a INTEGER, b TEXT)")

@@ -160,6 +160,7 @@ def lead(cluster: Sandbox, address: str) -> None:
                 connection.transfer(wanted)
 
 
+@pytest.mark.slow
 def test_no_old_value_is_confirmed_because_its_node_leads_again() -> None:
     with running_sandbox(3, LATENCY_MS) as cluster:
         old_reads_of_a_leader_that_returns(cluster)
@@ -223,7 +224,7 @@ def next_leader(cluster: Islands | Sandbox, leader: str) -> str:
                     return address
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.skipif(not can_be_had(), reason="needs network namespaces")
 def test_no_old_value_of_a_leader_that_was_cut_off_is_confirmed(tmp_path: Path) -> None:
     with running(tmp_path, LATENCY_MS) as cluster:
@@ -231,6 +232,7 @@ def test_no_old_value_of_a_leader_that_was_cut_off_is_confirmed(tmp_path: Path) 
         assert any(stale_reads(cluster, TRIES) for _ in range(10))
 
 
+@pytest.mark.slow
 def test_no_old_value_is_confirmed_while_the_leadership_moves() -> None:
     with running_sandbox(3, LATENCY_MS) as cluster:
         stop = threading.Event()

@@ -54,6 +54,7 @@ VALUES = st.one_of(
 )
 
 
+@pytest.mark.slow
 @example("9223372036854775808", "DATE")
 @example("9007199254740993.0", "DATE")
 @example("1_0", "BOOLEAN")

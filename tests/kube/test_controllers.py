@@ -302,6 +302,7 @@ def random_objects(choice):
     return objects
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("seed", range(8))
 def test_every_state_on_the_way_is_safe(live, file, seed):
     choice = random.Random(seed)

@@ -193,7 +193,7 @@ def test_mistakes_get_a_message(live: Running, file: File, free_port: int) -> No
     assert "no table kine" in live.kube("get", code=1).first
     assert "--at needs" in live.kube("get", "--at", "5", code=2).first
     assert "--at needs" in file.kube("get", "--at", "5", code=2).first
-    assert "no table kine" in within("kube", "get", *live.servers, "--database", "never-made").first
+    assert "no table kine" in within("kube", "get", *live.servers, "--database", "without-kine").first
     assert "cannot reach etcd" in file.kube("export", "--etcd", f"http://127.0.0.1:{free_port}", code=3).first
     for words in (
         ["export"],

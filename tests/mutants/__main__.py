@@ -123,7 +123,7 @@ def main() -> int:
     # Killed tests cannot clean up, so all their files go into one directory.
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         tempfile.tempdir = os.environ["TMPDIR"] = directory
-        arguments = ["-qq", "-m", "not slow", "-p", "no:cacheprovider", "--assert=plain", f"--basetemp={directory}/t"]
+        arguments = ["-qq", "-p", "no:cacheprovider", "--assert=plain", f"--basetemp={directory}/t"]
         if code := pytest.main([*arguments, *tests], plugins=[campaign]):
             return code
     print_table(campaign.counts)

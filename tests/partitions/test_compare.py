@@ -22,6 +22,7 @@ def states(site: Site, *options: str) -> dict[str, str]:
     return {one["node"]: one["state"] for one in json.loads(done.stdout)}
 
 
+@pytest.mark.slow
 def test_a_node_whose_copy_grows_is_behind_and_nothing_is_written(site: Site) -> None:
     _, b, c = site.by_role()
     site.fill("library", 0)

@@ -66,6 +66,7 @@ def check_that_all_hear_the_leader(site: Site, done: Finished) -> None:
         until(lambda: {site.named_leader(node) for node in site.nodes[:3]} == {leader}, "all to hear the leader")
 
 
+@pytest.mark.slow
 def test_a_deaf_voter_counts_nowhere(site: Site) -> None:
     leader, b, c = site.by_role()
     site.deafen(c)
@@ -99,6 +100,7 @@ def test_a_mute_voter_is_found_before_another_one_goes(site: Site, words: list[s
     assert done.stderr == Facts("not proven", f"{c.address} could not take the leadership", "firewalls", "lags")
 
 
+@pytest.mark.slow
 def test_a_lagging_voter_is_found_until_it_has_caught_up(site: Site) -> None:
     leader, b, c = site.by_role()
     site.slow(c)
@@ -151,6 +153,7 @@ def test_a_drain_stops_after_one_lost_election(new_site: Callable[..., Site], vo
         assert "drained" not in run(site, "health", "--wait", "0").stdout
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("place", [0, 1])
 def test_a_sound_cluster_is_proven(site: Site, place: int) -> None:
     check_that_it_can_go(site, site.by_role()[place])
@@ -213,6 +216,7 @@ def test_a_failed_transfer_names_the_likely_causes(site: Site) -> None:
     assert (done.code, done.stderr) == (5, Facts(f"{c.address} cannot connect", "lags behind")), done
 
 
+@pytest.mark.slow
 def test_a_leader_that_only_the_client_cannot_reach_still_leads(site: Site) -> None:
     leader, b, c = site.by_role()
     site.cut_client(leader)

@@ -33,6 +33,7 @@ class Recorded:
         self.path = path
         self.connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)  # for __del__
         self.connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
+        self.connection.execute("PRAGMA synchronous=OFF")
         self.connection.execute(f"PRAGMA page_size={SIZE}")
         self.connection.execute("PRAGMA journal_mode=WAL")
         self.connection.execute("PRAGMA wal_autocheckpoint=0")

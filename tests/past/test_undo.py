@@ -282,6 +282,7 @@ BOB, GRANT = "DELETE FROM users WHERE id = 2", "DELETE FROM grants WHERE id = 2"
 GUEST = "INSERT INTO users(name) VALUES ('guest')"
 
 
+@pytest.mark.sampled(6)
 @pytest.mark.parametrize("partial", [False, True])
 @pytest.mark.parametrize(
     ("statements", "back"),

@@ -41,6 +41,7 @@ VACUUM = "COMMIT", "VACUUM", "BEGIN"
 SCHEMAS = [users(), users(name=""), users("INT PRIMARY KEY", options="WITHOUT ROWID")]
 
 
+@pytest.mark.sampled(8)
 @pytest.mark.parametrize("schema", SCHEMAS)
 @pytest.mark.parametrize("change", [DEMOTE, REVOKE])
 @pytest.mark.parametrize(

@@ -360,13 +360,13 @@ def series(path: Path, seed: int) -> list[str]:
     return ends
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 def test_undos_follow_each_other(tmp_path_factory: pytest.TempPathFactory) -> None:
     ends = {end for seed in range(4) for end in series(tmp_path_factory.mktemp("undo"), seed)}
     assert ends - {"step by step, in doubt"} == {"step by step", "out of order", "out of order, refused"}
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [range(6), range(42, 48)])
 def test_an_undo_is_exact_or_changes_nothing(tmp_path_factory: pytest.TempPathFactory, seeds: range) -> None:
     ends = Counter(end for seed in seeds for end in campaign(tmp_path_factory.mktemp("undo"), seed))

@@ -47,7 +47,6 @@ class History:
         (path / "home").mkdir()
         self.home, self.database = Home(path / "home"), Recorded(path / "library")
         self.connection = self.database.connection
-        self.connection.execute("PRAGMA synchronous=OFF")
         self.commands = [entry for transaction in transactions for entry in self._entries(transaction)]
         term, entries = 1, []
         for data in self.commands:

@@ -208,6 +208,7 @@ def test_members_have_their_names_and_metrics_their_cluster(juju):
     assert "Juju does not" not in dqshell("health").stdout
 
 
+@pytest.mark.slow
 def test_the_directory_tells_why_the_node_of_this_machine_is_down(juju):
     sandbox, dqshell = juju
     home = sandbox.nodes[0].home

@@ -66,6 +66,7 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
         assert evacuated.address not in [best_leader(members).address, *in_turn(members)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sql", "objection"),
     [

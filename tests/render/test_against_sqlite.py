@@ -228,8 +228,8 @@ def cases(draw: st.DrawFn) -> list[Case]:
     return made
 
 
+@pytest.mark.slow
 @settings(max_examples=60, suppress_health_check=list(HealthCheck))
 @given(cases())
-@pytest.mark.thorough
 def test_tables_of_any_values(tmp_path_factory: pytest.TempPathFactory, cases: list[Case]) -> None:
     compare(cases, tmp_path_factory.mktemp("cases"))

@@ -101,6 +101,7 @@ OPTIONS = st.fixed_dictionaries(
 )
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("mode", FAST)
 @settings(max_examples=30)
 @given(result=results(), options=OPTIONS)
@@ -151,7 +152,7 @@ def test_only_formats_for_pipelines_have_forms_and_no_terminal_gets_one() -> Non
             assert (renderer.form() is not None) == (mode in FAST and not for_terminal), mode
 
 
-@settings(max_examples=200)
+@settings(max_examples=4 * settings().max_examples)
 @given(
     mode=st.sampled_from(FAST), page=st.lists(st.tuples(I64, TEXT, st.binary(max_size=9)), min_size=1), data=st.data()
 )
@@ -179,7 +180,7 @@ REAL = (
 )
 
 
-@settings(max_examples=300)
+@settings(max_examples=6 * settings().max_examples)
 @given(mode=st.sampled_from(FAST), reals=st.lists(REAL, min_size=1, max_size=30))
 @pytest.mark.thorough
 def test_reals_have_the_same_digits(mode: str, reals: list[float]) -> None:

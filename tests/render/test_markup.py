@@ -54,6 +54,7 @@ def test_a_cell_of_markdown_is_one_cell(mode: str, text: Value, cell: str) -> No
     assert row.startswith(f"| {cell} ")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("mode", TABLES)
 @given(
     name=st.text(max_size=9), text=st.text(st.characters(max_codepoint=0x7F) | st.sampled_from("|\\\n\r"), max_size=99)

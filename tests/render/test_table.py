@@ -157,7 +157,7 @@ def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
     assert not measured
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.timeout(30)  # it took minutes when each line looked at all that followed
 def test_a_cell_of_megabytes_is_broken_into_lines() -> None:
     screen = Screen(TableRenderer, ["a"], wrap=60)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
+
 from tests.repl.terminal import Terminal
 
 if TYPE_CHECKING:
@@ -12,6 +14,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 
+@pytest.mark.slow
 def test_the_log_stands_above_the_input_line_and_the_background_does_not_repeat_itself(
     cluster: Sandbox, database: str, tmp_path: Path
 ) -> None:

@@ -24,6 +24,7 @@ CTRL_A, CTRL_N, CTRL_O, CTRL_P, ESCAPE = "\x01", "\x0e", "\x0f", "\x10", "\x1b"
 HISTORY = ["SELECT 1;", "SELECT\n2;", "VALUES (3);"]
 
 
+@pytest.mark.sampled(5)
 @pytest.mark.parametrize(
     ("mode", "keys", "entered"),
     [

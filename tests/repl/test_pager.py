@@ -149,6 +149,7 @@ def test_ctrl_c_in_the_pager_stops_the_result_and_nothing_else(cluster: Sandbox,
         terminal.expect("| usable ")
 
 
+@pytest.mark.slow
 def test_the_leader_dies_while_somebody_reads(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", ",".join(cluster.addresses), "db", home=tmp_path) as terminal:

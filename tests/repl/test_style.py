@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("variables", "expected"),
     [({}, "af0000"), ({"DQSHELL_CLUSTER": "lab"}, "default"), ({"NO_COLOR": "1"}, "reverse")],

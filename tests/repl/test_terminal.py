@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
-pytestmark = pytest.mark.slow
-
 
 PATIENT = ("--timeout", "100", "--wait", "100")  # seconds
 
@@ -118,6 +116,7 @@ def test_nothing_has_colours_for_somebody_who_wants_none(cluster: Sandbox, datab
         assert terminal.colour_of("select") == "default"
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("kind", ["dumb", ""])
 def test_a_dumb_terminal_has_a_plain_prompt(kind: str, cluster: Sandbox, database: str, tmp_path: Path) -> None:
     with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path, TERM=kind) as terminal:
@@ -206,6 +205,7 @@ def test_what_was_typed_is_kept_in_a_file_for_the_user_alone(cluster: Sandbox, d
         terminal.expect("\nremember me\n")
 
 
+@pytest.mark.slow
 def test_the_leader_dies_while_nobody_types(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "db", "-f", "list", home=tmp_path) as terminal:
@@ -223,6 +223,7 @@ def test_the_leader_dies_while_nobody_types(fresh_cluster: ClusterFactory, tmp_p
         assert terminal.run("SELECT count(*) FROM t;") == ["1"]
 
 
+@pytest.mark.slow
 def test_leadership_moves_while_a_line_is_typed(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "db", "-f", "list", home=tmp_path) as terminal:
@@ -245,6 +246,7 @@ def test_leadership_moves_while_a_line_is_typed(fresh_cluster: ClusterFactory, t
         assert terminal.prompt() == f"db@{new}>"
 
 
+@pytest.mark.slow
 def test_a_cluster_that_does_not_answer_keeps_nobody_from_the_prompt(
     fresh_cluster: ClusterFactory, tmp_path: Path
 ) -> None:
@@ -281,6 +283,7 @@ def test_the_leader_dies_inside_a_transaction(fresh_cluster: ClusterFactory, tmp
         assert terminal.run("SELECT count(*) FROM t;") == ["0"]
 
 
+@pytest.mark.slow
 def test_no_leader_is_waited_for_once_and_then_there_is_a_prompt(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "--wait", "3", "db", "-f", "list", home=tmp_path) as terminal:
@@ -320,6 +323,7 @@ def test_transfer_asks_and_moves(cluster: Sandbox, terminal: Terminal) -> None:
     assert leader_of(cluster) == old % 3 + 1
 
 
+@pytest.mark.slow
 def test_ctrl_c_stops_waiting_for_an_answer(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(1)
     options = ("--timeout", "0.5", "--wait", "60", "-f", "list")
@@ -472,6 +476,7 @@ def test_the_configuration_is_heeded(cluster: Sandbox, database: str, tmp_path: 
         assert "line 2: there is no theme" in terminal.text
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("answer", "rows"), [("c", "1"), ("r", "0"), ("", "0")])
 def test_an_open_transaction_is_not_left_without_a_word(
     answer: str, rows: str, cluster: Sandbox, database: str, tmp_path: Path
@@ -492,6 +497,7 @@ def test_an_open_transaction_is_not_left_without_a_word(
         assert str(session.run("SELECT count(*) FROM t").fetchall()[0][0]) == rows
 
 
+@pytest.mark.slow
 def test_whoever_could_not_commit_stays(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     with Terminal("-s", cluster.addresses[0], database, home=tmp_path) as terminal:
         terminal.run("CREATE TABLE p (a PRIMARY KEY);")
@@ -508,6 +514,7 @@ def test_whoever_could_not_commit_stays(cluster: Sandbox, database: str, tmp_pat
         assert session.run("SELECT a FROM c").fetchall() == [(1,)]
 
 
+@pytest.mark.slow
 def test_spares_do_not_make_the_prompt_wait_for_a_leader(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(nodes=2, spares=1)
     with Terminal("-s", ",".join(cluster.addresses), "--wait", "600", "--yes", "db", home=tmp_path) as terminal:

@@ -50,6 +50,7 @@ def scrolled_through(terminal: Terminal) -> list[str]:
     return ["".join(parts).rstrip() for parts in zip(*screens, strict=True)]
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("choice", "pager"),
     [

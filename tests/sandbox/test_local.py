@@ -112,6 +112,7 @@ def test_a_paused_leader_is_replaced_and_learns_of_it(fresh_cluster: ClusterFact
     assert eventually(follows)
 
 
+@pytest.mark.slow
 def test_data_survives_stopping_all_nodes_and_starting_them(fresh_cluster: ClusterFactory) -> None:
     sandbox = fresh_cluster(latency_ms=UNHURRIED_MS)
     address = sandbox.addresses[leader_of(sandbox) - 1]
@@ -247,6 +248,7 @@ def test_a_sandbox_of_the_command_line_uses_the_launcher_of_the_tests(tmp_path: 
         assert b"A=b c" in Path(f"/proc/{node.pid}/environ").read_bytes()
 
 
+@pytest.mark.slow
 def test_several_databases_outlive_many_changes(single: Sandbox) -> None:
     """A snapshot is due after 1024 changes by default. Taking one, libdqlite 1.18.1 mixes the pages of databases up."""
     databases = ("a", "b")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
+import pytest
+
 from dqshell.driver.node.connection import Connection
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import UNHURRIED_MS
@@ -19,6 +21,7 @@ def members(address: str) -> set[int]:
         return {server.id for server in connection.cluster()}
 
 
+@pytest.mark.slow
 def test_a_wiped_node_belongs_to_no_cluster_and_can_be_added_again(fresh_cluster: ClusterFactory) -> None:
     """Node 1 is the one that would make a cluster of its own, had it kept its id."""
     sandbox = fresh_cluster(latency_ms=UNHURRIED_MS)

@@ -25,6 +25,7 @@ def count(sandbox: Sandbox) -> object:
         return next(iter(session.run("SELECT count(*) FROM t").pages))[0][0]
 
 
+@pytest.mark.slow
 def test_a_cluster_lives_through_kill_pause_and_stop_over_tls(launcher: list[str], free_port: int) -> None:
     with Sandbox.private(3, port=free_port, latency_ms=UNHURRIED_MS, launcher=launcher, tls=True) as sandbox:
         with Session(sandbox.addresses, "demo", limits=Limits(wait=LIMIT), network=sandbox.network) as session:

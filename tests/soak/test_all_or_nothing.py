@@ -17,7 +17,7 @@ from .worlds import SimulatedWorld
 __all__ = ["sim"]
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*foreign_keys:RuntimeWarning")
 @pytest.mark.parametrize("kind", [OLDEST, NEWEST], ids=["oldest", "newest"])
 @pytest.mark.parametrize("number", range(int(os.environ.get("DQSHELL_TEST_SEEDS", "1"))))

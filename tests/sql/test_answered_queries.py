@@ -16,6 +16,7 @@ INSERT INTO t SELECT x, CASE x % 4 WHEN 0 THEN 'a,' || x WHEN 1 THEN x / 8.0 WHE
 RARE = ["SELECT id, a FROM t", "SELECT born FROM t WHERE id = {}", "SELECT 1 WHERE 0", "SELECT 'x' AS other, {}"]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("options", [["-f", "list"], ["-f", "csv", "-H"], ["-f", "quote"]])
 def test_the_output_is_that_of_one_query_after_another(options, cluster, database):
     chance = random.Random(42)

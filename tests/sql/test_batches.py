@@ -92,6 +92,7 @@ def many(count: int, first: int = 0) -> str:
 ORDINARY = st.lists(st.integers(1, 10_000).map("INSERT INTO t VALUES({},'x',NULL)".format), min_size=4, max_size=9)
 
 
+@pytest.mark.slow
 @settings(max_examples=40)
 @given(st.lists(st.tuples(ORDINARY, st.sampled_from(LINES)), min_size=2, max_size=9), st.booleans(), st.booleans())
 def test_what_is_said_and_what_is_true_are_the_same_as_one_by_one(
@@ -174,6 +175,7 @@ def test_the_last_statements_are_known(cluster: Sandbox, database: str) -> None:
     ]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("keep_going", [False, True])
 def test_a_leader_that_is_lost_among_them_takes_the_transaction_along(
     keep_going: bool, monkeypatch: pytest.MonkeyPatch

@@ -24,6 +24,7 @@ def words(cluster, database):
     return words
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("rest", ["", "SELECT 1;\n"], ids=["last", "more follows"])
 @pytest.mark.parametrize("mode", ["list", "table --exact-widths"])
 def test_an_interrupt_resumes_after_it(words, rest, mode):

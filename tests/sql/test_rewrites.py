@@ -122,6 +122,7 @@ def script_on_nodes(cluster: Sandbox, database: str, lines: list[str]) -> tuple[
     return said(output.environment.stdout).splitlines(), [int(number) for number in failed]
 
 
+@pytest.mark.slow
 def test_statements_that_go_together_do_what_single_ones_do(
     cluster: Sandbox, database: str, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,6 +157,7 @@ def inserted(connection: Any, schema: list[str], sql: str, rows: Rows, given_as:
         connection.rollback()
 
 
+@pytest.mark.slow
 def test_executemany_does_what_single_statements_do(cluster: Sandbox, database: str, seed: int) -> None:
     dice = Random(seed)
     succeeded = 0

@@ -72,7 +72,7 @@ def code_begins(text: str) -> int:
         position += end + 1
 
 
-@settings(max_examples=200)
+@settings(max_examples=4 * settings().max_examples)
 @given(texts, st.lists(st.integers(0, 500), max_size=8))
 def test_statements_end_where_sqlite_says_however_the_text_is_cut(text: str, cuts: list[int]) -> None:
     statements = [statement[code_begins(statement) :] for statement in expected(text)]
@@ -82,7 +82,7 @@ def test_statements_end_where_sqlite_says_however_the_text_is_cut(text: str, cut
     assert split(*text) == statements
 
 
-@settings(max_examples=120)
+@settings(max_examples=3 * settings().max_examples)
 @given(st.lists(st.lists(st.sampled_from(FRAGMENTS), max_size=4).map(lambda words: "x" + " ".join(words) + ";\n")))
 def test_lines_that_are_statements_are_split_as_the_whole_text_is(lines: list[str]) -> None:
     whole, by_line = Splitter(), Splitter()
@@ -98,7 +98,7 @@ def test_every_short_sequence_of_the_words_that_matter() -> None:
         assert split(text) == [statement.lstrip(" ") for statement in expected(text) if statement.strip(" ")], text
 
 
-@settings(max_examples=120)
+@settings(max_examples=3 * settings().max_examples)
 @given(texts, st.lists(st.integers(0, 500), max_size=8))
 def test_what_is_left_at_the_end_runs_if_a_semicolon_is_all_it_lacks(text: str, cuts: list[int]) -> None:
     splitter = Splitter()
@@ -114,7 +114,7 @@ def test_what_is_left_at_the_end_runs_if_a_semicolon_is_all_it_lacks(text: str, 
     assert all(is_complete(statement.text + ";") for statement in found)
 
 
-@settings(max_examples=100)
+@settings(max_examples=2 * settings().max_examples)
 @given(texts, st.lists(st.integers(0, 500), max_size=8))
 def test_lines_point_at_the_first_token(text: str, cuts: list[int]) -> None:
     splitter = Splitter()
@@ -124,7 +124,7 @@ def test_lines_point_at_the_first_token(text: str, cuts: list[int]) -> None:
             assert f"{statement.text};".partition("\n")[0] in lines[statement.line - 1]
 
 
-@settings(max_examples=100)
+@settings(max_examples=2 * settings().max_examples)
 @given(texts)
 def test_what_is_open_does_not_depend_on_how_the_text_is_cut(text: str) -> None:
     text += "\n"  # a prompt hands over whole lines
@@ -199,7 +199,7 @@ HEADS = st.sampled_from(
 )
 
 
-@settings(max_examples=200)
+@settings(max_examples=4 * settings().max_examples)
 @given(st.lists(st.tuples(HEADS, BODIES, st.sampled_from([";END;", "; END\n;", ";END", ""]))), st.integers(1, 300))
 @pytest.mark.thorough
 def test_triggers_end_where_sqlite_says(triggers: list[tuple[str, str, str]], cut: int) -> None:

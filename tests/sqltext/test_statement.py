@@ -274,7 +274,7 @@ def test_rows_and_reads_are_what_sqlite_says(template: Path, sql: str) -> None:
     assert check(template, sql)
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 def test_rows_and_reads_of_every_pragma_are_what_sqlite_says(template: Path) -> None:
     accepted = [check(template, form.format(name)) for name in PRAGMAS for form in PRAGMA_FORMS]
     assert sum(accepted) > len(accepted) * 0.9

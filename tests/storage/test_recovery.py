@@ -64,14 +64,14 @@ def test_too_many_members_are_refused(tmp_path: Path) -> None:
         recover_log(read_directory(str(tmp_path)), many)
 
 
-@settings(max_examples=100)
+@pytest.mark.slow
+@settings(max_examples=2 * settings().max_examples)
 @given(
     closed=st.lists(st.integers(1, 4), max_size=4),
     still_open=st.lists(st.integers(1, 3), max_size=2),
     covered=st.integers(0, 6),
     hit=st.none() | st.integers(0, 100_000),
 )
-@pytest.mark.thorough
 def test_what_could_be_read_is_kept_and_sound(
     closed: list[int], still_open: list[int], covered: int, hit: int | None
 ) -> None:

@@ -149,7 +149,7 @@ while True:
 """
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.parametrize("pause", [0.1, 2.1])
 def test_a_second_ctrl_c_ends_a_program_that_does_not_hear_the_first(pause: float) -> None:
     with subprocess.Popen([sys.executable, "-c", BUSY], env=surroundings(), stdout=subprocess.PIPE) as process:

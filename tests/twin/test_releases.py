@@ -22,6 +22,7 @@ def loaded_releases(cluster: Sandbox) -> list[str]:
     return [re.findall(r"\.servers/(\w+)/\S+/libdqlite", text)[0] for text in maps]
 
 
+@pytest.mark.slow
 def test_each_node_keeps_its_release_and_takes_snapshots() -> None:
     with mixed_cluster("trixie", "trixie", "forky") as cluster:
         assert loaded_releases(cluster) == ["trixie", "trixie", "forky"]

@@ -13,12 +13,14 @@ from .scene import SOUND, Scene, judge
 pytestmark = pytest.mark.mixed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["upgrade/trixie-forky/ooN/tour", "upgrade/trixie-forky/dnN/tour"])
 def test_no_command_harms_a_cluster_during_its_upgrade(name: str) -> None:
     report = judge(all_scenes()[name])
     assert report.verdict == SOUND, str(report)
 
 
+@pytest.mark.slow
 def test_three_clients_make_large_commits_at_once() -> None:
     jobs = [[clients.Job("update", uses_library)] * 2 for uses_library in (False, False, True)]
     report = judge(Scene("large commits", partial(clients.play, "forky", 5000, jobs)))

@@ -13,6 +13,7 @@ from .releases import mixed_cluster
 from .scene import BOTH_FAIL, MISBEHAVED, SOUND, WORSE, Dqshell, Scene
 
 
+@pytest.mark.slow
 @pytest.mark.mixed
 def test_a_deleted_database_beside_an_old_node_is_noticed() -> None:
     with mixed_cluster("forky", "trixie") as cluster:

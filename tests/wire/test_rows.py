@@ -107,6 +107,7 @@ TABLES: dict[str, Callable[[int], Row]] = {
 }
 
 
+@pytest.mark.sampled(6)
 @pytest.mark.parametrize("kind", TABLES)
 def test_pages_as_a_server_makes_them_are_decoded_as_the_naive_decoder_does(kind: str) -> None:
     rows = [TABLES[kind](i) for i in range(3000)]

@@ -27,6 +27,7 @@ def wire_of(session: Session, proxies: dict[str, Proxy]) -> Wire:
     return next(wire for wire in proxies[connection.address].wires if wire.client_port == port)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["fin", "rst"])
 def test_what_is_said_of_a_write_is_true_wherever_tls_is_cut(tls_cluster: Sandbox, database: str, way: Way) -> None:
     said: dict[int, Outcome] = {}

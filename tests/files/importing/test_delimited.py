@@ -92,7 +92,7 @@ PIECES = ["a", '"', ",", "\n", "\r", "\r\n", "b c", '""', '","', '"\n"', "\u00e9
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join), st.integers(1, 40))
-@settings(max_examples=300)
+@settings(max_examples=6 * settings().max_examples)
 @pytest.mark.thorough
 def test_whatever_is_malformed_is_read_as_by_python(text: str, at_once: int) -> None:
     expected = [fields for fields in csv.reader(TextIOWrapper(BytesIO(text.encode()), "utf-8", newline="")) if fields]
@@ -112,7 +112,7 @@ FIELDS = st.none() | st.text(st.sampled_from('a", \n\r;'), max_size=4)
 
 
 @given(st.lists(st.lists(FIELDS, min_size=2, max_size=2), max_size=9), st.integers(1, 40), st.booleans())
-@settings(max_examples=200)
+@settings(max_examples=4 * settings().max_examples)
 def test_an_empty_field_is_null_unless_it_is_quoted(rows: list[list[str | None]], at_once: int, takes: bool) -> None:
     text = "".join(",".join(map(quoted, row)) + "\r\n" for row in rows)
     with pytest.MonkeyPatch.context() as patch:

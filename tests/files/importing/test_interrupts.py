@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 RECORDS = ("1", "2", "no number", "4", "two,fields")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("times", [1, 2])
 def test_an_import_that_was_interrupted_goes_on_where_it_ended(
     fresh_cluster: ClusterFactory, tmp_path: Path, times: int
@@ -79,6 +80,7 @@ def test_an_import_that_was_interrupted_goes_on_where_it_ended(
                 return
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["import", ".import"])
 def test_the_record_that_names_the_columns_of_a_new_table_is_never_a_row(
     fresh_cluster: ClusterFactory, tmp_path: Path, command: str

@@ -85,8 +85,9 @@ def at_once(records: Records, most: int) -> list[tuple[Record, list[str | None]]
             found.append((record, _fields(records, record)))
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("reader", [by_csv, by_csv_with_nulls, by_escapes])
-@settings(max_examples=150)
+@settings(max_examples=3 * settings().max_examples)
 @given(text=texts, most=st.integers(1, 7), block=st.integers(1, 12))
 def test_many_at_once_are_what_they_are_one_by_one(
     reader: Callable[[BinaryIO], Records], text: str, most: int, block: int

@@ -47,7 +47,7 @@ def cell(value: object, quotes: bool) -> str:
     st.integers(1, 12),
     st.booleans(),
 )
-@settings(max_examples=300)
+@settings(max_examples=6 * settings().max_examples)
 @pytest.mark.thorough
 def test_values_are_sent_exactly_as_they_are(rows: list[tuple[Any, ...]], most: int, quotes: bool) -> None:
     source = RowMaker(records(rows, quotes), COLUMNS, "csv", None)
