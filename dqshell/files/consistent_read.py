@@ -14,8 +14,8 @@ from __future__ import annotations
 import marshal
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing
+from math import inf
 from tempfile import TemporaryFile
-from time import monotonic
 from typing import Any, BinaryIO, Protocol
 
 from ..driver import Result, Session
@@ -25,6 +25,7 @@ from ..output.console import Console
 from ..render.renderer import Write
 from ..sqltext.subquery import Subquery
 from ..system.atomic_file import MachineError, close, scratch_directory, scratch_space
+from ..system.deadline import Deadline
 from ..system.interrupts import look
 
 # Tables are small up to an eighth of their database, within these bounds in bytes.
@@ -106,10 +107,11 @@ def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan)
     from ..copies.dump import CopyOptions, NotSafe  # small tables need none of this
     from ..copies.scratch_copy import Unreadable, scratch_copy
 
-    limit, begun = session.limits.statement, monotonic()
+    limit = session.limits.statement
+    deadline = Deadline(inf if limit is None else limit)
 
     def progress(message: str) -> None:
-        if limit is not None and monotonic() - begun >= limit:
+        if deadline.has_passed:
             raise TimedOut(f"the database was not copied within {limit:g} s (see --statement-timeout)")
         console.progress(message)
 

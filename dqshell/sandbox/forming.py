@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import socket
 import subprocess
-import time
 from collections.abc import Collection, Iterable, Mapping
 
 from ..cluster.status.probe import look
 from ..config.sandbox import SandboxRecord
 from ..driver import SPARE, VOTER, Network
 from ..errors import Error, SandboxError
-from ..system.interrupts import sleep
+from ..system.deadline import Deadline
 
 HOST = "127.0.0.1"
 
@@ -73,7 +72,7 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
     it may lose the leadership in the meantime, so each round looks again at what is left to do. Raises SandboxError.
     """
     wanted = {id: SPARE if id in spares else VOTER for id in members}
-    deadline = time.monotonic() + _FORM_LIMIT
+    deadline = Deadline(_FORM_LIMIT)
     problem = "they do not agree on a leader"
     while True:
         view = look(members.values(), network, _ANSWER_LIMIT)
@@ -86,9 +85,8 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
                 _admit(members, wanted, view.leader.address, network)
         except Error as error:
             problem = error.message
-        if time.monotonic() > deadline:
+        if not deadline.pause(_POLL):
             raise SandboxError(f"the nodes did not become a cluster within {_FORM_LIMIT:g} s: {problem}")
-        sleep(_POLL)
 
 
 def _admit(members: Mapping[int, str], wanted: Mapping[int, int], leader: str, network: Network) -> None:

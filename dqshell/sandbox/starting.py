@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Callable, Iterable
 from functools import partial
 
 from ..config.sandbox import SandboxNode, SandboxRecord
 from ..errors import SandboxError
-from ..system.interrupts import sleep
+from ..system.deadline import Deadline
 from . import node as node_script
 from . import processes
 from .forming import PortTaken, check_ports
@@ -52,23 +51,21 @@ def _is_ready(node: SandboxNode, pid: int, offset: int) -> bool:
 
 def wait_until(condition: Callable[[], object], problem: str) -> None:
     """Wait for a condition. Raises SandboxError with the text `problem` after START_LIMIT seconds."""
-    deadline = time.monotonic() + START_LIMIT
+    deadline = Deadline(START_LIMIT)
     while not condition():
-        if time.monotonic() > deadline:
+        if not deadline.pause(_POLL):
             raise SandboxError(problem)
-        sleep(_POLL)
 
 
 def wait_for_port(port: int) -> None:
     """Wait for a port that a node which just ended may still hold. Raises PortTaken."""
-    deadline = time.monotonic() + _DYING
+    deadline = Deadline(_DYING)
     while True:
         try:
             return check_ports([port])
         except PortTaken:
-            if time.monotonic() > deadline:
+            if not deadline.pause(_POLL):
                 raise
-            sleep(_POLL)
 
 
 def log_of(node: SandboxNode, offset: int = 0) -> str:

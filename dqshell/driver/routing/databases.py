@@ -14,9 +14,9 @@ from __future__ import annotations
 from binascii import crc32
 from collections.abc import Sequence
 from contextlib import closing
-from time import monotonic
 
 from ...errors import Abandoned, ConnectionLost, DatabaseError, Interrupted, NotSent, ProgrammingError
+from ...system.deadline import Deadline
 from ...wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from ..node.connection import Connection
 from ..node.crashes import may_ask_another, suspected
@@ -182,17 +182,17 @@ class _Copies:
         Servers up to 1.18.2 answer with empty files if there is none.
         """
         checksum = size = main_size = 0
-        deadline = 0.0
+        deadline: Deadline | None = None  # set when the node begins to send
         try:
             for event in self.connect().dump(database):
                 if isinstance(event, bytes):
                     checksum = crc32(event, checksum)
-                    if monotonic() > deadline:
+                    if deadline is not None and deadline.has_passed:
                         self._large = 0  # so that later copies are described in the same way
                         return -main_size
                 elif hasattr(event, "size"):  # a file begins: first the main file, then the WAL
                     main_size = main_size or event.size
-                    deadline = deadline or monotonic() + _SLOW
+                    deadline = deadline or Deadline(_SLOW)
                     size += event.size
                     if size > self._large:
                         return -main_size  # which seldom changes

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from time import monotonic
 
 from ...errors import DatabaseError, Error
-from ...system.interrupts import sleep
+from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.threads import Inbox
 from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
@@ -210,11 +210,10 @@ def hides_rows(connection: Connection) -> bool:
 
     Such a transaction may hide rows: see releases.KEEPS_TRANSACTIONS.
     """
-    begun = monotonic()
+    deadline = Deadline(_LOCKED)
     while isinstance(answer := connection.ask(ExecSql(0, "BEGIN IMMEDIATE; ROLLBACK")), Failure):
         if answer.code != _BUSY:
             break
-        if monotonic() - begun > _LOCKED:
+        if not deadline.pause(0.01):
             return True
-        sleep(0.01)
     return False

@@ -6,13 +6,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from os import getpid
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ...sqltext.statement import BEGIN, Statement, parsed
 from ...sqltext.tokens import spans
-from ...system.interrupts import sleep
+from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
@@ -284,12 +283,12 @@ class Session:
     def confirm(self) -> None:
         """Confirm that all rows read so far were current. Raises Outdated if that fails within `limits.wait`
         seconds."""
-        begun = monotonic()
+        deadline = Deadline(self.limits.wait)
         while doubt := self.doubt():
-            if not self._state.link.is_open or monotonic() - begun > self.limits.wait:
+            if not self._state.link.is_open or deadline.has_passed:
                 raise Outdated(f"results may be out of date: {doubt}")
             self.reads.unconfirmed = True
-            sleep(0.1)
+            deadline.pause(0.1)
 
     def connect(self) -> None:
         """Connect to the leader if necessary. Raises NoLeader, Refused, TransactionLost."""
