@@ -300,10 +300,12 @@ class Call:
         """The names of known databases: those found earlier, and the configured one.
 
         That one is opened without a check, unless nothing may be created. But -s may name another cluster than the
-        one for which it was configured, so work in it must then be `is_asked_for`.
+        one for which it was configured, so work in it must then be `is_asked_for`. A name after --database may be
+        mistyped, like any argument.
         """
         usual = [self.database] if self.database else []
-        is_meant = is_asked_for or self.values.get("servers") is None
+        is_typed = self.chosen.origin("database") == "--database"
+        is_meant = not is_typed and (is_asked_for or self.values.get("servers") is None)
         must_not_create = self.chosen["create"] is False or self.values.get("dry_run")
         return Databases(settings.databases(), usual, vouched=usual if is_meant and not must_not_create else [])
 
