@@ -113,6 +113,8 @@ class Switch:
         for host, machine in self.machines.items():
             # Without gso_max_segs, the switch would see packets of 64 KB.
             setup = ["link set lo up", f"addr add {host}/24 dev eth0", "link set eth0 gso_max_segs 1 up"]
+            # BBR, the default of some kernels, keeps the pace of a slow link for up to a minute after `heal`.
+            setup.append(f"route replace {host.rpartition('.')[0]}.0/24 dev eth0 congctl reno")
             machine.run("ip", "-batch", "-", lines=setup)
 
     def __enter__(self) -> Switch:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.repl.colours import style
+from tests.cli.program import within
 from tests.repl.terminal import CTRL_C, Terminal
 
 if TYPE_CHECKING:
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 def test_the_prompt_has_the_colour_of_its_cluster(
     variables: dict[str, str], expected: str, cluster: Sandbox, database: str, tmp_path: Path
 ) -> None:
+    within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)")  # or a warning may come at any moment
     config = tmp_path / "config.toml"
     lines = [f"servers = {cluster.addresses}", f"database = '{database}'"]
     config.write_text("\n".join(["[clusters.lab]", *lines, "[clusters.prod]", *lines, "prompt_color = 'red'"]))
