@@ -23,6 +23,8 @@ GOALS = {
         ("INSERT  ", "", "<=", 4.5),
         ("SELECT, TLS", "", "<=", 6.5),
         ("INSERT, TLS", "", "<=", 5.5),
+        *[(f"{drain}, connections", "", "<=", 13) for drain in ("drain", "drain, TLS")],
+        *[(f"{drain}, at 20 ms", "ratio", "<=", 1) for drain in ("drain", "drain, TLS")],
     ],
     "pandas": [
         ("write  to_sql, connection", "s", ">=", 80),  # percent of a session's speed
