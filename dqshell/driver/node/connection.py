@@ -109,6 +109,11 @@ class Connection(Exchange, ABC):
         return self._query
 
     @property
+    def unread_queries(self) -> list[str]:
+        """The queries that were sent, also in advance, and whose results were not read to their end."""
+        return [sql for sql in (self._query, self._skipped, *self._ahead) if sql and isinstance(sql, str)]
+
+    @property
     def has_sent_ahead(self) -> bool:
         """Whether more answers follow the one that is awaited."""
         return bool(self._ahead)

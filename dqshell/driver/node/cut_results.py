@@ -244,8 +244,7 @@ class _Rest:
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it
         # A silent node that has sent no rows yet learns that it was deposed before it sends any.
-        sql = connection.query_sql
-        goes_on = self._cleanup.goes_on_when_deposed and sql and not has_small_result(sql)
+        goes_on = self._cleanup.goes_on_when_deposed and not all(map(has_small_result, connection.unread_queries))
         if connection.is_streaming or self._has_lock or goes_on:
             _tell(
                 self._listener.warning,

@@ -133,6 +133,7 @@ class Exchange:
         self._closed = False
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
         self._ahead: deque[bytes | str] = deque()
+        self._skipped: bytes | str = b""  # the one of them whose answer is being discarded
         _all.add(self)
 
     def set_timeout(self, seconds: float) -> None:
@@ -452,7 +453,8 @@ class Exchange:
     def _skip_ahead(self) -> None:
         """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails."""
         while self._ahead:
-            is_query = isinstance(self._ahead.popleft(), str)
+            self._skipped = self._ahead.popleft()
+            is_query = isinstance(self._skipped, str)
             self._awaiting = True
             patience = self.cleanup.patience if is_query and self.cleanup is not None else None
             try:
@@ -463,6 +465,7 @@ class Exchange:
             except (ConnectionLost, NoAnswer, RemoteProtocolError) as error:
                 raise NotSent(error.message, node=self.address) from None
             self._awaiting = self.is_streaming = False
+            self._skipped = b""
 
     def _discard_files(self, start: FilesStart) -> None:
         left = start.length - len(self._reader.take_body())

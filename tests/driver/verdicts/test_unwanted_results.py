@@ -201,11 +201,27 @@ def test_a_silent_node_that_was_deposed_is_not_waited_for(sim, threads, kind, be
     assert (sim.told.warnings, sim.clock.elapsed) == ([Facts("failed", f"restart {N1}")] * warns, 0.5)
 
 
-def test_a_small_query_that_was_sent_along_costs_no_restart_of_a_deposed_node(sim, threads):
-    sim.kind = V1_18_2
+@pytest.mark.parametrize(
+    ("kind", "queries", "warns"),
+    [(V1_18_2, [COUNT], False), (V1_18_2, [SELECT], True), (V1_18_2, [COUNT, SELECT], True), (NEWEST, [SELECT], False)],
+)
+@pytest.mark.parametrize("writes", [False, True])
+def test_a_large_query_that_was_sent_along_may_stay_open_on_a_deposed_node(sim, threads, kind, queries, warns, writes):
+    sim.kind = kind
     with sim.session() as session:
-        sim.fail(COUNT, held_up(FOR_EVER).but(deposes=True))
-        session.run(SELECT, behind=[Statement(COUNT)])
+        sim.fail(queries[0], held_up(FOR_EVER).but(deposes=True))
+        session.run("SELECT 2 FROM t", behind=[*map(Statement, queries)])
+        if writes:
+            session.run(INSERT)
+    assert (sim.was_cut, sim.told.warnings) == (True, [Facts("failed", f"restart {N1}")] * warns)
+
+
+def test_a_large_query_that_was_skipped_to_its_end_costs_no_restart(sim, threads):
+    sim.kind = V1_18_2
+    session = sim.session()
+    session.run(COUNT, behind=[Statement(SELECT)])
+    sim.fail(COUNT, held_up(CTRL_C, FOR_EVER).but(deposes=True))
+    failure(session, COUNT)
     assert (sim.was_cut, sim.told.warnings) == (True, [])
 
 
