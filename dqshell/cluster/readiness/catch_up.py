@@ -120,7 +120,7 @@ def _make_test_write(database: str, target: Target, listener: Listener) -> tuple
             with target.session(database, listener, create=True) as session:
                 session.limits.statement = target.wait + target.network.timeout  # a full disk may never answer
                 return _raise_version(session)
-        except (Interrupted, Abandoned):
+        except Abandoned:
             raise
         except (Busy, NotApplied, OutcomeUnknown) as error:
             if not countdown.keep_waiting(f"{error.message}; trying again"):

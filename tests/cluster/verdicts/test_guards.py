@@ -270,6 +270,14 @@ def test_the_newest_servers_are_asked_for_a_database_only_if_they_lead(sim):
         has_database("db-wal", voters(3).view, sim.network)
 
 
+def test_a_newer_leader_does_not_open_a_missing_database_that_would_harm_its_followers(sim, monkeypatch):
+    upgrade_only(N1, NEWEST, sim, monkeypatch)
+    sim.down = {N3}  # so it may run any release
+    with pytest.raises(errors.Refused):
+        problem_of(sim, "missing")
+    assert databases(sim) == ["db"]
+
+
 def test_an_only_voter_is_not_told_to_transfer_the_leadership(sim):
     sim.sqlite.execute("BEGIN IMMEDIATE")
     problem = problem_of(sim, view=voters(1).view)

@@ -132,6 +132,14 @@ def test_an_interrupted_batch_is_not_counted(sim):
     assert (type(error), bulk.applied, bulk.settled, sim.rows) == (errors.Interrupted, 0, 0, [])
 
 
+def test_a_batch_that_is_interrupted_in_the_search_for_bad_rows_is_not_counted(sim):
+    rejected = []
+    bulk = Bulk(sim.session(), "t", width=1, reject=rejected.append)
+    sim.fail("RELEASE", None, Fault(errors.Cancelled()))
+    error = failed_load(bulk, [1, 1, 2, 3])
+    assert (type(error), bulk.applied, bulk.settled, rejected, sim.rows) == (errors.Interrupted, 0, 0, [], [])
+
+
 def test_a_missing_value_gets_the_default_of_its_column(sim):
     bulk = Bulk(sim.session(), "t", width=1, defaults={0: "6 * 7"})
     bulk.add([DEFAULT])

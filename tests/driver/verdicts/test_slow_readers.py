@@ -92,6 +92,7 @@ def test_a_failure_while_storing_is_met_after_the_rows_that_have_arrived(sim, se
     if is_suspended:
         assert session.keeper.store_result()
     threads.run_for(0.3)
+    assert len(threads.asleep) == 1  # only the watcher is left
     assert (threads.started, next(pages)[-1][0] + 1) == (2, next(pages)[0][0])
     with pytest.raises(Error) as caught:
         next(pages)
