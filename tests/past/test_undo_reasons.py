@@ -218,3 +218,9 @@ def test_a_full_text_index_is_taken_back_beside_a_trigger_with_a_function_of_the
     history = History(tmp_path, first, (INSERT, UPDATE), trigger("AFTER UPDATE", "SELECT own()"))
     history.connection.create_function("own", 0, int)
     assert history.run(history.script(2)) == undone(*GONE, *UPDATED, "-fts('c')")
+
+
+def test_a_key_that_was_taken_in_another_spelling_is_named(tmp_path):
+    table = "CREATE TABLE t(k PRIMARY KEY COLLATE NOCASE)", "INSERT INTO t VALUES ('a'), ('b')"
+    end = undo_of(tmp_path, table, "DELETE FROM t", "INSERT INTO t VALUES ('A')", partial=True)
+    assert end == undone("+t('b')", naming=["another row has its k"])

@@ -120,12 +120,26 @@ def test_only_a_command_that_works_is_advised(tmp_path, transactions, grants):
         connection.executescript(typed(str(failed.value)))
         assert connection.execute("SELECT * FROM grants").fetchall() == grants
     else:
-        assert ("--" in str(failed.value), run(connection, history.script(2, partial=True))[1]) == (False, False)
+        assert str(failed.value).endswith("see the list above")
+        assert not run(connection, history.script(2, partial=True))[1]
 
 
 def test_a_partial_undo_that_would_only_erase_the_audit_fails(tmp_path):
     audit = "CREATE TABLE log(n)", "CREATE TRIGGER g AFTER DELETE ON users BEGIN INSERT INTO log VALUES (1); END"
     assert undo_of(tmp_path, (*users(), *audit), BOB, EVE, partial=True).verdict == "refused"
+
+
+@pytest.mark.parametrize("dropped", ["table t", "view v"])
+def test_a_partial_undo_that_restores_only_a_definition_succeeds(tmp_path, dropped):
+    schema = "CREATE TABLE t(a)", "CREATE VIEW v AS SELECT 1"
+    assert undo_of(tmp_path, schema, f"DROP {dropped}", partial=True) == undone(f"+{dropped}")
+
+
+def test_a_partial_undo_fires_no_trigger_for_a_row_that_is_back_already(tmp_path):
+    audit = "CREATE TABLE log(n)", "CREATE TRIGGER g AFTER UPDATE ON users BEGIN INSERT INTO log VALUES (new.id); END"
+    history = History(tmp_path, users(), "UPDATE users SET n = 1", LIKE_BOB, audit)
+    history.undo(2, partial=True)
+    assert history.connection.execute("SELECT n FROM log").fetchall() == [(1,)]
 
 
 @pytest.mark.slow

@@ -7,13 +7,16 @@ from typing import NamedTuple
 
 from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
-from dqshell.storage.segments import BARRIER, COMMAND
+from dqshell.storage.configuration import encode_configuration
+from dqshell.storage.segments import BARRIER, COMMAND, CONFIGURATION
 from tests.facts import Facts
 from tests.past.recorded import Recorded
 from tests.past.test_undo import run, script
-from tests.storage.build import SIZE, Home, command, segment
+from tests.storage.build import ONE, SIZE, Home, command, compress, segment, snapshot_data
 
 ELECTION = bytes(8)  # in place of a transaction: the entry of a new leader
+MEMBERS = encode_configuration(ONE)  # in place of a transaction: a change of the members
+RECOVERY = MEMBERS + bytes(8)  # the same as the first entry of a term, as it is written to stopped nodes
 UNREADABLE = object()  # in place of a transaction: two entries that wipe the first table's page, and put it back
 
 
@@ -48,10 +51,11 @@ class History:
         self.home, self.database = Home(path / "home"), Recorded(path / "library")
         self.connection = self.database.connection
         self.commands = [entry for transaction in transactions for entry in self._entries(transaction)]
+        kinds = {ELECTION: BARRIER, MEMBERS: CONFIGURATION, RECOVERY: CONFIGURATION}
         term, entries = 1, []
         for data in self.commands:
-            term += data == ELECTION
-            entries.append((term, BARRIER if data == ELECTION else COMMAND, data))
+            term += data in (ELECTION, RECOVERY)
+            entries.append((term, kinds.get(data, COMMAND), data))
         self.home.write(1, self.commands).write_bytes(segment(entries))
 
     def _entries(self, transaction):
@@ -70,6 +74,13 @@ class History:
         """Add an entry to the log, with these statements and all that was committed since the last one."""
         self.commands.append(self.database.run(*statements))
         self.home.write(len(self.commands), self.commands[-1:])
+
+    def compact(self):
+        """Replace the log by a snapshot."""
+        for path in self.home.path.glob("0*"):
+            path.unlink()
+        data = snapshot_data(library=(self.database.content(), b""))
+        self.home.snapshot(len(self.commands)).write_bytes(compress(data))
 
     def undo(self, *entries, partial=False):
         """Run an undo, and add it to the log if it has succeeded, even if only without its doubts."""

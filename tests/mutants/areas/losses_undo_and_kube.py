@@ -2,10 +2,10 @@
 
 from tests.mutants.area import Area
 
-UNDO = "checks parents later identity script result findings plan".split()
+UNDO = "checks parents later identity script result findings plan signature timestamps".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing ownership old_policies omissions pods".split()
-UNDO_TESTS = "identity references script triggers later reasons steps timestamps".split()
+UNDO_TESTS = "identity references script triggers later reasons steps signature timestamps".split()
 KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion advice".split()
 KUBE_TESTS += ["side_effects"]
 
