@@ -8,7 +8,8 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPException
 from itertools import cycle
 from pathlib import Path
 from threading import Event
@@ -38,11 +39,14 @@ class Node:
         self.slow_to_end: set[str] = set()  # the namespaces whose pods stay Terminating for now
         self.stop = Event()
         self._kubectl = kubectl
+        self._provisioned: set[Path] = set()
         self._pod_addresses = cycle(f"198.51.100.{number}" for number in range(1, 255))
 
     def _ask(self, method: str, path: str, body: Any) -> Any:
-        with closing(Api(self._kubectl)) as api:
+        """None if it has failed. On a busy machine, the server may even drop a connection."""
+        with suppress(OSError, HTTPException), closing(Api(self._kubectl)) as api:
             return api.ask(method, f"/api/v1/{path}", body)
+        return None
 
     def watch(self, resource: str, objects: dict[str, Any]) -> None:
         """Keep `objects` as they are in the cluster."""
@@ -109,9 +113,9 @@ class Node:
         directory = self.disk / metadata["namespace"] / f"pvc-{metadata['uid']}"
         if "volumeName" in claim["spec"] or "deletionTimestamp" in metadata:
             return
-        if directory.exists():
+        if directory in self._provisioned:
             return
-        directory.mkdir(parents=True)
+        directory.mkdir(parents=True, exist_ok=True)
         (directory / metadata["name"]).write_text(metadata["uid"])
         annotations = {"pv.kubernetes.io/provisioned-by": "kubernetes.io/host-path"}
         spec = {
@@ -123,7 +127,8 @@ class Node:
         }
         spec["claimRef"] |= {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
         volume = {"metadata": {"name": directory.name, "annotations": annotations}, "spec": spec}
-        assert self._ask("POST", "persistentvolumes", volume), f"no volume for {metadata['name']}"
+        if self._ask("POST", "persistentvolumes", volume):
+            self._provisioned.add(directory)
 
 
 @contextmanager

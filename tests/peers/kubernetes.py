@@ -80,7 +80,8 @@ class Kubectl:
         self.words += [f"--cache-dir={home}/cache"]
 
     def run(self, *words: str, input: str = "") -> subprocess.CompletedProcess[str]:
-        return subprocess.run([*self.words, *words], input=input, capture_output=True, text=True, check=False)
+        command = [*self.words, *words]  # by itself, it would wait a week for a deletion
+        return subprocess.run(command, input=input, capture_output=True, text=True, timeout=_PATIENCE, check=False)
 
     def __call__(self, *words: str, input: str = "") -> str:
         done = self.run(*words, input=input)
