@@ -205,3 +205,11 @@ def test_a_time_of_creation_comes_back_although_that_moves_another_time(tmp_path
 
 def test_no_trigger_is_blamed_for_a_column_that_it_does_not_set(tmp_path):
     assert undo_of(tmp_path, (*TABLE, ON_V), CHANGE, since=["CREATE UNIQUE INDEX one ON t(v)"]) == refused("constraint")
+
+
+@pytest.mark.parametrize("later", [[], [set_time(9)]])
+@pytest.mark.parametrize("time", [5, 7])
+def test_a_partial_undo_keeps_the_time_of_a_row_that_was_put_back_by_hand(tmp_path, later, time):
+    by_hand = [CHANGE.replace("new", "old"), set_time(time)]
+    end = undo_of(tmp_path, (*TABLE, ON_V), (CHANGE, ADD), *later, since=by_hand, partial=True)
+    assert end.changes == ["-t(3, 'new', 1)"]

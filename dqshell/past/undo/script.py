@@ -243,6 +243,8 @@ class UndoScript:
                 old = row.after[column] if row.after and column in row.kept else row.before[column]
                 found = is_row(table, row, without(row.before, moving + resettable))
                 where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
+                if column in row.kept:  # a row that somebody has put back since has a newer time than the log
+                    where += f" AND EXISTS (SELECT 1 FROM undo_written WHERE what = {label(table, row)})"
                 update = f"UPDATE{self._conflict_policy(table)} {identifier(table.name)}"
                 yield f"{update} SET {identifier(column)} = {expression(old)} WHERE {where};"
 
