@@ -10,9 +10,11 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
+from unittest.mock import Mock
 
 import pytest
 
+from dqshell.commands.framework import kept_options
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.kept_options import missing_options
 from dqshell.driver import Session
@@ -216,3 +218,12 @@ def test_a_line_is_not_broken_between_a_command_and_its_options() -> None:
         lines = between_words(text, 30).split("\n")
         assert len(lines) > 1
         assert any(command in line for line in lines)
+
+
+def test_repeated_advice_is_parsed_once_and_follows_the_given_options(monkeypatch):
+    """Thousands of damaged files or of failed statements may each get the same advice."""
+    peek = Mock(wraps=kept_options.peek)
+    monkeypatch.setattr(kept_options, "peek", peek)
+    for name in "one", "two", "three":
+        assert kept_options.missing_options({"cluster": name}, ["health", "--write", "repeated"]) == ["-C", name]
+    assert peek.call_count == 1

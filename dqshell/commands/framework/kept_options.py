@@ -13,7 +13,8 @@ Beside the options, the given values have:
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping, Sequence
-from typing import Any
+from functools import lru_cache
+from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
 from ...config import servers
@@ -31,19 +32,31 @@ _EXAMINE_BOTH = ("health", "report", "compare")
 _READ_BOTH = (*_EXAMINE_BOTH, "kube undelete")
 
 
-def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]:
-    """The options to add to the words of a command of dqshell."""
+class _Suggestion(NamedTuple):
+    name: str
+    takes: Container[str | None]  # all options of the command
+    own: Mapping[str, Any]  # those among its words
+    arguments: Sequence[str]
+
+
+@lru_cache  # parsing takes milliseconds, and thousands of messages may suggest the same command
+def _parse(words: tuple[str, ...]) -> _Suggestion:
     name, rest = split(words)
-    if "--help" in rest or name.startswith("config"):
-        return []
     options = COMMANDS[name].load().options
-    takes = {option.name for option in options}
     read = peek(options, rest)
     own = {option: read.params[option] for option in read.meta[ORDER]}
+    return _Suggestion(name, {option.name for option in options}, own, read.args)
+
+
+def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]:
+    """The options to add to the words of a command of dqshell."""
+    name, takes, own, arguments = _parse(tuple(words))
+    if "--help" in words or name.startswith("config"):
+        return []
     if "servers" not in takes and given.get("connected"):  # -C would lead to the files of the former cluster
         return []
     wanted = _way_to_cluster(given)
-    if _names_files(name, takes, own, read.args) or _names_another_cluster(own, wanted):
+    if _names_files(name, takes, own, arguments) or _names_another_cluster(own, wanted):
         return []
     wanted |= _way_to_files(given, name, own)
     if name.startswith("kube"):

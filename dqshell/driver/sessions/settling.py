@@ -87,7 +87,8 @@ class Settlement:
     def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
         verdict = judge(error, self._sender.statement, self._state.transaction, commits)
         # The advice of the classes has the right steps, but knows neither the node nor the database.
-        if verdict.advice in (OutcomeUnknown.advice, NoAnswer.advice):
+        # It is written anew each time that it is read, so errors without advice skip the comparison.
+        if verdict.advice and verdict.advice in (OutcomeUnknown.advice, NoAnswer.advice):
             return verdict.amended(advice=self._how_to_find_out(verdict.node, verdict.advice == NoAnswer.advice))
         return verdict
 
