@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
-from itertools import chain, groupby
+from itertools import chain, groupby, islice
 from operator import itemgetter
 from time import sleep
 
@@ -21,7 +21,8 @@ _MOST_QUERIES = 400
 _MOST_CHARACTERS = 1 << 14
 # While more than _MANY answers are still to come, let them gather. Waking up for each costs more than showing it.
 _MANY = 30
-_GATHER = 0.001  # seconds
+_PAUSE_PER_QUERY = 0.00003  # seconds; so short that the node should still have queries left after a pause
+_WORTHWHILE = 0.1  # the share of the outstanding answers that must come at once to justify another pause
 
 
 class Pipeline:
@@ -33,6 +34,7 @@ class Pipeline:
     def __init__(self) -> None:
         self.renderer: Renderer | None = None
         self._sent: deque[tuple[str, Statement]] = deque()  # each with the text of its item
+        self._has_paused = False
 
     def take(self, sql: str) -> Statement | None:
         """The statement, if this item is the next one that was sent. Otherwise, forget all that were."""
@@ -46,6 +48,7 @@ class Pipeline:
         """Choose the items to send along with this statement: those up to the first that is not a plain query."""
         if not _is_plain_query(statement):
             return ()
+        self._has_paused = False
         size = 0
         for item in behind[:_MOST_QUERIES]:
             size += len(item.text)
@@ -67,9 +70,9 @@ class Pipeline:
         is left to be run in the usual way, so that an interrupt always meets a statement.
         """
         renderer = self.renderer
-        if renderer is None:
+        if renderer is None or not self._sent:
             return 0
-        statements = [statement for _, statement in self._sent][:-1]
+        statements = (statement for _, statement in islice(self._sent, len(self._sent) - 1))
         results = list(session.arrived(statements))
         for columns, alike in groupby(results, key=itemgetter(0)):
             pages = [page for _, page in alike]
@@ -86,9 +89,18 @@ class Pipeline:
                 done.node = session.node
                 done.rows = len(page)
                 recent.add(done, session.transaction)
-        if len(self._sent) > _MANY:
-            sleep(_GATHER)
+        self._let_answers_gather(len(results))
         return len(results)
+
+    def _let_answers_gather(self, shown: int) -> None:
+        """Pause once after the queries were sent, and again whenever many answers were `shown` at once.
+
+        Large results are read one at a time, and so are most answers through TLS. Pauses would only delay those.
+        """
+        waiting = len(self._sent)
+        if waiting > _MANY and (not self._has_paused or shown >= waiting * _WORTHWHILE):
+            self._has_paused = True
+            sleep(waiting * _PAUSE_PER_QUERY)
 
 
 def _is_plain_query(statement: Statement) -> bool:

@@ -260,6 +260,18 @@ def test_many_queries_are_sent_in_several_lots(ahead: tuple[Shell, Recording]) -
     assert sum(map(len, session.sent)) > 900
 
 
+def test_a_script_does_not_pause_after_each_large_result(
+    ahead: tuple[Shell, Recording], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shell, session = ahead
+    row = "x" * 3000
+    session.run(f"INSERT INTO t VALUES ('{row}'), ('{row}'), ('{row}')")
+    pauses: list[float] = []
+    monkeypatch.setattr("dqshell.sql.pipeline.sleep", pauses.append)
+    assert script(shell, "SELECT a FROM t;\n" * 200).splitlines() == [row] * 600
+    assert 0 < len(pauses) <= len(session.sent) < 10
+
+
 @pytest.mark.parametrize("why", ["keep_going", "timer", "parameters", "slow", "prompt"])
 def test_nothing_is_sent_ahead(why: str, ahead: tuple[Shell, Recording]) -> None:
     shell, session = ahead
