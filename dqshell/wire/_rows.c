@@ -23,6 +23,7 @@
 #define Py_LIMITED_API 0x030a0000
 #include <Python.h>
 
+#include <endian.h>
 #include <math.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -43,11 +44,9 @@ typedef struct {
 
 static uint64_t word_at(const char *at)
 {
-    const unsigned char *byte = (const unsigned char *)at;
-    uint64_t word = 0;
-    for (int i = 7; i >= 0; i--)
-        word = word << 8 | byte[i];
-    return word;
+    uint64_t word;
+    memcpy(&word, at, sizeof word);
+    return le64toh(word);
 }
 
 static double as_double(uint64_t word)
@@ -58,7 +57,7 @@ static double as_double(uint64_t word)
 }
 
 /* Read the value of this type at `*at`, and move on behind its padding. Returns 0 if it reaches beyond `end`. */
-static int read_value(const char **at, const char *end, int type, value *found)
+static inline int read_value(const char **at, const char *end, int type, value *found)
 {
     Py_ssize_t left = end - *at;
     if (left < 8)
@@ -208,7 +207,7 @@ static char *room_for(text *out, size_t more)
     return out->data + out->size;
 }
 
-static void put(text *out, const char *data, size_t size)
+static inline void put(text *out, const char *data, size_t size)
 {
     char *to = room_for(out, size);
     if (to) {
@@ -384,24 +383,28 @@ static int put_special(text *out, PyObject *special, const value *found)
     return is_there;
 }
 
+typedef struct {
+    char *data;
+    Py_ssize_t size;
+} piece;
+
 /* What write() is given as `form`. */
 typedef struct {
     enum format format;
-    PyObject *ends, *special;
+    piece *ends;
+    PyObject *special;
     const char *between, *null;
     Py_ssize_t between_size, null_size;
     int separator;
 } form;
 
-static int put_end(text *out, const form *how, Py_ssize_t column)
+/* Most ends are one separator, or empty. */
+static inline void put_end(text *out, piece end)
 {
-    char *data;
-    Py_ssize_t size;
-    PyObject *end = PyTuple_GetItem(how->ends, column);
-    if (!end || PyBytes_AsStringAndSize(end, &data, &size) < 0)
-        return 0;
-    put(out, data, (size_t)size);
-    return 1;
+    if (end.size == 1)
+        put(out, end.data, 1);
+    else if (end.size)
+        put(out, end.data, (size_t)end.size);
 }
 
 static int put_value(text *out, const form *how, const value *found)
@@ -466,19 +469,40 @@ static int put_value(text *out, const form *how, const value *found)
     }
 }
 
-/* Returns 0 with an exception set if `arguments` is not a form for so many columns. */
+/* The bytes in a tuple, or NULL with an exception set. */
+static piece *pieces_of(PyObject *tuple)
+{
+    Py_ssize_t count = PyTuple_Size(tuple);
+    piece *all = PyMem_Calloc((size_t)count, sizeof *all);
+    if (!all) {
+        PyErr_NoMemory();
+        return NULL;
+    }
+    for (Py_ssize_t i = 0; i < count; i++) {
+        if (PyBytes_AsStringAndSize(PyTuple_GetItem(tuple, i), &all[i].data, &all[i].size) < 0) {
+            PyMem_Free(all);
+            return NULL;
+        }
+    }
+    return all;
+}
+
+/* Returns 0 with an exception set if `arguments` is not a form for so many columns. Otherwise the caller frees its `ends`. */
 static int read_form(PyObject *arguments, Py_ssize_t columns, form *how)
 {
     const char *name;
+    PyObject *ends;
     int format = 0;
-    if (!PyArg_ParseTuple(arguments, "sO!y#y#iO", &name, &PyTuple_Type, &how->ends, &how->between, &how->between_size,
+    if (!PyArg_ParseTuple(arguments, "sO!y#y#iO", &name, &PyTuple_Type, &ends, &how->between, &how->between_size,
                           &how->null, &how->null_size, &how->separator, &how->special))
         return 0;
     while (format < FORMATS && strcmp(name, FORMAT_NAMES[format]))
         format++;
     how->format = (enum format)format;
-    if (format < FORMATS && PyTuple_Size(how->ends) == columns + 1)
-        return 1;
+    if (format < FORMATS && PyTuple_Size(ends) == columns + 1) {
+        how->ends = pieces_of(ends);
+        return how->ends != NULL;
+    }
     PyErr_SetString(PyExc_ValueError, "there is no such format, or its ends do not fit the columns");
     return 0;
 }
@@ -502,10 +526,12 @@ static PyObject *write_rows(PyObject *module, PyObject *arguments)
             put(&out, how.between, (size_t)how.between_size);
         for (Py_ssize_t column = 0; is_sound && column < columns; column++) {
             value found;
-            is_sound = put_end(&out, &how, column) && next_value(&all, column, &found) && put_value(&out, &how, &found);
+            put_end(&out, how.ends[column]);
+            is_sound = next_value(&all, column, &found) && put_value(&out, &how, &found);
         }
-        is_sound = is_sound && put_end(&out, &how, columns);
+        put_end(&out, how.ends[columns]);
     }
+    PyMem_Free(how.ends);
     PyObject *made = NULL;
     if (out.broken && !PyErr_Occurred())
         PyErr_NoMemory();
