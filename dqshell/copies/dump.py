@@ -253,23 +253,30 @@ class _Copy:
         try:
             if not apply_log(database, connection, releases, self._options.databases, self._options.listener):
                 raise no_database(connection, database)
-            refusal = when_unlocked(connection, self._refusal_of_sql)
-            leads = refusal is None
-            if must_lead and refusal is not None:
-                raise _not_leading(connection, refusal.message)
-            if releases.may(CRASHES_ON_DUMP) and not unsafe:
-                if not leads:
-                    self._check_follower()
-                elif sizes := self._copy_by_sql(rows_to):
-                    return sizes
-            if not (leads or has_it) and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
-                raise no_database(connection, database)
-            _log.debug("copying %s from %s with a DUMP request", database, connection.address)
-            return self._copy_by_dump()
+            # A leader refuses DUMP during a checkpoint. A VACUUM may come next, so each attempt chooses the way anew.
+            return when_unlocked(connection, lambda: self._attempt(must_lead, unsafe, rows_to, has_it))
         except OSError as error:
             raise cannot("write", str(self._files[0].name), error) from None
         finally:
             connection.timeout = self._network.timeout
+
+    def _attempt(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
+        """Copy the database in the way that is safe now. Raises Busy."""
+        connection = self._connection
+        releases = identify(connection)
+        refusal = self._refusal_of_sql()
+        leads = refusal is None
+        if must_lead and refusal is not None:
+            raise _not_leading(connection, refusal.message)
+        if releases.may(CRASHES_ON_DUMP) and not unsafe:
+            if not leads:
+                self._check_follower()
+            elif sizes := self._copy_by_sql(rows_to):
+                return sizes
+        if not (leads or has_it) and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
+            raise no_database(connection, self._database)
+        _log.debug("copying %s from %s with a DUMP request", self._database, connection.address)
+        return self._copy_by_dump()
 
     def _is_confused(self) -> bool:
         """Whether the node would answer with another database, whose name begins in the same way."""

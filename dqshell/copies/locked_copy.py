@@ -7,10 +7,9 @@ the request without waiting for us. Reading those tables then locks nothing. The
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 
 from ..driver import Connection
-from ..driver.quirks.write_lock import take_write_lock, when_unlocked
+from ..driver.quirks.write_lock import take_write_lock
 from ..errors import Busy, DatabaseError, Error
 from ..sqltext.subquery import Subquery
 
@@ -22,7 +21,7 @@ def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
     """Returns a table for each result, with the columns c0, c1, ..., and rowids from 1 on. Raises Error."""
     tables = [f"temp.dqshell_stored_{number}" for number in range(len(queries))]
     # Never in memory, because a node's allocator keeps what is freed.
-    when_unlocked(leader, partial(leader.exec, "PRAGMA temp_store=FILE"))
+    leader.exec("PRAGMA temp_store=FILE")
     try:
         take_write_lock(leader, _LOCK_WAIT, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
     except Busy as error:

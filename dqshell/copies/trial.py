@@ -25,7 +25,7 @@ def try_schema(leader: Connection, statements: Sequence[str], path: str, databas
     """Returns False if `readonly` has prevented a part. Temporary objects end with the connection. Raises Error."""
     special = [sql for sql in statements if _must_be_made(sql)]
     needed = _with_all_they_name(special, statements)
-    when_unlocked(leader, partial(leader.exec, "PRAGMA temp_store=MEMORY"))
+    leader.exec("PRAGMA temp_store=MEMORY")
     for sql in statements:
         try:
             temporary = _as_temporary(sql)

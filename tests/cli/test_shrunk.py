@@ -7,7 +7,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
-from itertools import count
+from operator import attrgetter
 from pathlib import Path
 
 import pytest
@@ -16,10 +16,10 @@ from dqshell.copies import dump, followers, restore
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.quirks.shrinking import GROW
-from dqshell.errors import Cancelled
+from dqshell.errors import Cancelled, from_failure
 from dqshell.sandbox.local import Sandbox
 from dqshell.wire import messages
-from tests.cli.program import Finished, Running, command, surroundings, within
+from tests.cli.program import Finished, command, dqshell, surroundings, within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
 from tests.driver.nodes import leader_of, lone_node, named_leader, wait_until
 from tests.driver.proxy import Proxy
@@ -127,21 +127,45 @@ def test_a_reader_that_held_the_checkpoint_up_does_no_harm(nodes, database, dump
 
 @crashing
 @pytest.mark.slow
-def test_backups_are_whole_while_the_database_shrinks_and_grows(nodes, database, tmp_path) -> None:
-    shrink(nodes, database)
-    grow = FILL.partition(";")[2].replace("3000", "900")
-    script = f"{grow} DELETE FROM t WHERE rowid > 300; VACUUM;\n" * 8
-    with Running("-s", ",".join(nodes.addresses), "--yes", database) as writer:
-        writer.say(script)
-        writer.stdin.close()
-        writer.process.stdin = None  # or the end of the run flushes it
-        for number in count():
-            done = run(nodes, "backup", database, f"{tmp_path}/{number}.db")
-            assert done.code == 0, done
-            assert rows(tmp_path / f"{number}.db") in ([(300,)], [(1200,)])
-            if writer.process.poll() is not None:
-                break
-    assert writer.process.returncode == 0
+@pytest.mark.parametrize("step", ["sends_pages", "_Copy._tell"])
+@pytest.mark.parametrize("before", [300, 1200])
+def test_a_backup_is_whole_if_the_database_shrinks_meanwhile(
+    step, before, nodes, database, dumps, tmp_path, monkeypatch
+) -> None:
+    """No client can see a VACUUM between its last question and its DUMP, so this one is not left to chance."""
+    shrink(nodes, database, before)
+    go_on = attrgetter(step)(dump)
+    scripts = ["DELETE FROM t WHERE rowid > 100; VACUUM"]
+
+    def shrink_first(*arguments):
+        if scripts:
+            assert dqshell("-s", ",".join(nodes.addresses), "-y", database, scripts.pop()).code == 0
+        return go_on(*arguments)
+
+    monkeypatch.setattr(f"dqshell.copies.dump.{step}", shrink_first)
+    done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
+    assert (done.code, dumps, scripts) == (0, [], []), done
+    assert rows(tmp_path / "copy.db") in ([(100,)], [(before,)])
+
+
+@crashing
+@pytest.mark.parametrize(("meanwhile", "asked"), [("", 1), ("VACUUM", 0)])
+def test_a_dump_that_a_checkpoint_has_refused_is_repeated_only_if_it_is_still_safe(
+    meanwhile, asked, nodes, database, dumps, tmp_path, monkeypatch
+) -> None:
+    assert run(nodes, database, f"{FILL} DELETE FROM t WHERE rowid > 300").code == 0
+    ask = Connection.dump
+
+    def refuse(self: Connection, _name: str) -> None:
+        monkeypatch.setattr(Connection, "dump", ask)
+        if meanwhile:
+            self.exec(meanwhile)
+        raise from_failure(5, "failed to open database", request="dump", node=self.address)
+
+    monkeypatch.setattr(Connection, "dump", refuse)
+    done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
+    assert (done.code, len(dumps)) == (0, asked), done
+    assert rows(tmp_path / "copy.db") == [(300,)]
 
 
 @crashing

@@ -6,11 +6,12 @@ from abc import ABC
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
+from functools import partial, wraps
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
 
 from ...errors import (
+    Busy,
     ConnectionLost,
     Effect,
     InterfaceError,
@@ -24,6 +25,7 @@ from ...errors import (
     TimedOut,
     from_failure,
 )
+from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
@@ -41,6 +43,43 @@ if TYPE_CHECKING:
 _log = Logger(__name__)
 
 Meanwhile = Callable[[], bool]
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+_IN_CHECKPOINT = 5, "checkpoint in progress"  # the code and the text of the refusal
+_PAUSE = 0.002  # seconds before a refused request is sent again
+
+
+def _waits_for_checkpoint(
+    request: Callable[Concatenate[Connection, _P], _T],
+) -> Callable[Concatenate[Connection, _P], _T]:
+    """Repeat a request while the leader makes a checkpoint, for at most the connection's `timeout`.
+
+    New servers make checkpoints in another thread, and meanwhile refuse all SQL, even SELECT 1 and ROLLBACK. They do so
+    before they look at it (dqlite src/gateway.c, FAIL_IF_CHECKPOINTING), so it is safe to send it again.
+    """
+
+    @wraps(request)
+    def repeat(connection: Connection, /, *arguments: _P.args, **named: _P.kwargs) -> _T:
+        deadline = Deadline(connection.timeout)
+        while not deadline.has_passed:
+            try:
+                answer = request(connection, *arguments, **named)
+            except Busy as error:
+                if (error.code, error.reason) != _IN_CHECKPOINT:
+                    raise
+            else:
+                if not isinstance(answer, messages.Failure) or (answer.code, answer.message) != _IN_CHECKPOINT:
+                    return answer
+            try:
+                deadline.pause(_PAUSE)
+            except BaseException:
+                connection.close()  # as after an interrupt of any other wait for the node
+                raise
+        return request(connection, *arguments, **named)
+
+    return repeat
 
 
 class Connection(Exchange, ABC):
@@ -188,6 +227,7 @@ class Connection(Exchange, ABC):
         """
         return self._exec(messages.encode_sql(messages.ExecSql, sql, params), sql, meanwhile, reply_timeout)
 
+    @_waits_for_checkpoint
     def _exec(
         self, request: bytes, sql: str, meanwhile: Meanwhile | None, reply_timeout: Patience | None
     ) -> messages.Result:
@@ -202,6 +242,7 @@ class Connection(Exchange, ABC):
                 raise
         return self._check(messages.Result, self._only_frame(reply_timeout), "exec", sql)
 
+    @_waits_for_checkpoint
     def query(
         self, sql: str, params: Params = (), behind: Sequence[str] = (), reply_timeout: Patience | None = None
     ) -> Rows:
@@ -283,6 +324,7 @@ class Connection(Exchange, ABC):
             prepared = self._kept[sql] = self.prepare(sql, reply_timeout)
         return self.exec_prepared(prepared, params, sql, meanwhile, reply_timeout)
 
+    @_waits_for_checkpoint
     def query_prepared(self, prepared: messages.Stmt, params: Sequence[Value] = (), sql: str = "") -> Rows:
         """Run a prepared statement that returns rows."""
         self._check_prepared(prepared)
@@ -337,6 +379,7 @@ class Connection(Exchange, ABC):
 
     # Any request.
 
+    @_waits_for_checkpoint
     def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
         """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
         probing. Of files, it returns none."""

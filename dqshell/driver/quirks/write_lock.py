@@ -20,7 +20,7 @@ _SHORT_PAUSE = 0.001  # the same among writers, because a busy database is free 
 
 
 def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
-    """Repeat a request while it raises Busy. During a VACUUM, a leader refuses even readers, and BEGIN and ROLLBACK."""
+    """Repeat a request while it raises Busy. Even a reader gets that while SQLite rebuilds the index of the WAL."""
     return _repeat(leader, request, leader.timeout, _PAUSE)
 
 

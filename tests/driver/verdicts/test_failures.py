@@ -488,3 +488,23 @@ def test_a_write_whose_rows_nobody_has_read_is_unknown(sim):
     session = sim.session()
     sim.fail(INSERT, Fault(Failure(100, "another row available")))
     assert failure(session, INSERT).outcome is Outcome.UNKNOWN
+
+
+IN_CHECKPOINT = Fault(Failure(5, "checkpoint in progress"))
+
+
+def test_a_checkpoint_is_waited_for_even_if_other_writers_are_not(sim):
+    session = sim.session()
+    session.limits.busy = 0
+    sim.fail(INSERT, IN_CHECKPOINT, IN_CHECKPOINT)
+    session.run(INSERT)
+    assert (sim.count(INSERT), sim.rows) == (3, [1])
+
+
+def test_a_checkpoint_that_does_not_end_is_reported_as_busy(sim):
+    with sim.network.connect(N1, 0.1) as connection:
+        connection.open("db")
+        sim.fail(INSERT, *[IN_CHECKPOINT] * 100)
+        with pytest.raises(errors.Busy, match="checkpoint"):
+            connection.exec(INSERT)
+    assert sim.rows == []
