@@ -2,6 +2,10 @@
 
 Pages give the same file as DUMP, but only servers whose SQLite has the table sqlite_dbpage can send them. Rows give the
 same content in a new file, as VACUUM does. Each copy shows one moment. dump.py chooses among them.
+
+A node sends a result of less than 4 KB only after its query has ended. If it cannot deliver a larger one, because we
+were killed or cut off, that query never ends, and crashes the node later (releases.DIES_OF_READERS). So the pages of
+the database are read in pieces below that size.
 """
 
 from __future__ import annotations
@@ -18,15 +22,20 @@ from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..sqltext.subquery import Subquery
 from ..system.interrupts import look
+from ..wire.messages import QuerySql
 from ..wire.rows import Rows
 from ..wire.values import Params
 from .locked_copy import store
 
-_WIDE = 250  # pages in a row of the result; a server sends each row by itself, which costs more than a page
-_AT_ONCE = 8 * _WIDE  # pages in a result; an interrupt waits for its end
-_FEW = 32  # pages; their result fits into the buffers of the sockets, so the query ends even if we stop reading
+_PIECE = 4000  # bytes of the file in one result
+_PIECES_AT_ONCE = 256  # queries in one round trip
+# A piece may reach into the next page. Parameters: the page, the place in it, and the bytes from each of the two pages.
+_READ_PIECE = """SELECT (SELECT substr(data, ?2, ?3) FROM sqlite_dbpage WHERE pgno = ?1) AS _,
+    (SELECT substr(data, 1, ?4) FROM sqlite_dbpage WHERE pgno = ?1 + 1) AS _"""
+
+_WIDE = 250  # stored pages in a row of the result; a server sends each row by itself, which costs more than a page
+_AT_ONCE = 8 * _WIDE  # stored pages in a result; an interrupt waits for its end
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
-_PAGE = "(SELECT data FROM sqlite_dbpage WHERE pgno = n + {number}) AS _"
 _STORED_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
 _ALL_PAGES = Subquery("SELECT data FROM sqlite_dbpage", 1)
 _SIZE = Subquery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
@@ -63,52 +72,74 @@ def sends_pages(leader: Connection) -> bool:
 @contextmanager
 def _transaction(leader: Connection) -> Iterator[None]:
     """A read transaction. After a failure, the caller must close the connection."""
-    when_unlocked(leader, lambda: leader.exec("BEGIN"))
+    leader.exec("BEGIN")
     yield
-    when_unlocked(leader, lambda: leader.exec("ROLLBACK"))
+    leader.exec("ROLLBACK")
 
 
 def copy_pages(leader: Connection, file: BinaryIO, copied: Copied, *, with_lock: bool) -> None:
     """Write all pages into the file, in a read transaction or as locked_copy.py says. Raises Error, OSError."""
-
-    def copy(size_sql: str, page_sql: str, table: str = "") -> None:
-        [(pages, page_size)] = _fetch_all(leader, size_sql)
-        wide = min(_WIDE, pages)
-        sql = _PAGES.format(wide, ",".join(page_sql.format(table=table, number=number) for number in range(wide)))
-        for first in range(1, pages + 1, _AT_ONCE):
-            for rows in _query(leader, sql, (first, min(first + _AT_ONCE - 1, pages))):
-                for row in rows:
-                    _write_pages(file, row)
-                copied(file.tell(), pages * page_size)
-        _check_size(leader, file, pages, page_size)
-
     if with_lock:
-        size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
-        copy(f"SELECT * FROM {size_table}", _STORED_PAGE, page_table)
-    else:
-        with _transaction(leader):
-            copy(_SIZE.sql, _PAGE)
+        _copy_stored_pages(leader, file, copied)
+        return
+    with _transaction(leader):
+        [(pages, page_size)] = _fetch_all(leader, _SIZE.sql)
+        for pieces in _read_pieces(leader, pages, page_size):
+            _write_pages(file, pieces)
+            copied(file.tell(), pages * page_size)
+    _check_size(leader, file, pages, page_size)
 
 
 def copy_pages_if_idle(leader: Connection, file: BinaryIO, copied: Copied) -> bool:
     """The same with neither a transaction nor the lock. Returns False, and an empty file, if somebody commits."""
     [(pages, page_size, version)] = _fetch_all(leader, f"{_SIZE.sql}, pragma_data_version")
-    wanted = ",".join(_PAGE.format(number=number) for number in range(_FEW))
-    sql = f"SELECT data_version, {wanted} FROM pragma_data_version, (SELECT ?1 AS n)"
-    for first in range(1, pages + 1, _FEW):
-        [(version_now, *row)] = _query(leader, sql, [first]).fetchall()
-        if version_now != version:
+    for pieces in _read_pieces(leader, pages, page_size):
+        if _fetch_all(leader, "SELECT * FROM pragma_data_version") != [(version,)]:
             file.seek(0)
             file.truncate()
             return False
-        _write_pages(file, row)
+        _write_pages(file, pieces)
         copied(file.tell(), pages * page_size)
     _check_size(leader, file, pages, page_size)
     return True
 
 
-def _write_pages(file: BinaryIO, row: Sequence[object]) -> None:
-    file.write(b"".join([page for page in row if isinstance(page, bytes)]))  # the last row ends with NULLs
+def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[list[object]]:
+    """The content of the database, as the pieces that each round trip brings."""
+    length = min(_PIECE, page_size)
+
+    def request_for(offset: int) -> QuerySql:
+        page, place = divmod(offset, page_size)
+        in_this_page = min(length, page_size - place)
+        return QuerySql(0, _READ_PIECE, (page + 1, place + 1, in_this_page, length - in_this_page))
+
+    offsets = range(0, pages * page_size, length)
+    for first in range(0, len(offsets), _PIECES_AT_ONCE):
+        requests = [request_for(offset) for offset in offsets[first : first + _PIECES_AT_ONCE]]
+        leader.foresee(*[(request, 0) for request in requests])
+        pieces: list[object] = []
+        for request in requests:
+            [row] = _query(leader, request.sql, request.params).fetchall()
+            pieces.extend(row)
+        yield pieces
+
+
+def _copy_stored_pages(leader: Connection, file: BinaryIO, copied: Copied) -> None:
+    """These results may be large, because a query of a temporary table is no reader of the database."""
+    size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
+    [(pages, page_size)] = _fetch_all(leader, f"SELECT * FROM {size_table}")
+    wide = min(_WIDE, pages)
+    sql = _PAGES.format(wide, ",".join(_STORED_PAGE.format(table=page_table, number=number) for number in range(wide)))
+    for first in range(1, pages + 1, _AT_ONCE):
+        for rows in _query(leader, sql, (first, min(first + _AT_ONCE - 1, pages))):
+            for row in rows:
+                _write_pages(file, row)
+            copied(file.tell(), pages * page_size)
+    _check_size(leader, file, pages, page_size)
+
+
+def _write_pages(file: BinaryIO, parts: Sequence[object]) -> None:
+    file.write(b"".join([part for part in parts if isinstance(part, bytes)]))  # beyond the last page, they are NULL
 
 
 def _check_size(leader: Connection, file: BinaryIO, pages: int, page_size: int) -> None:

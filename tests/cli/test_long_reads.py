@@ -5,6 +5,8 @@ From 1.18.2 on, a node aborts after 33 MB of writes beside a reader.
 
 from __future__ import annotations
 
+import io
+import re
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -14,6 +16,7 @@ import pytest
 
 from dqshell.copies import by_sql, dump, locked_copy
 from dqshell.driver import Connection, Session
+from dqshell.errors import ConnectionLost
 from dqshell.files import consistent_read
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
@@ -169,6 +172,44 @@ def test_a_copy_that_is_killed_ends_no_node(command, node, filled, tmp_path) -> 
     with Running("-s", node.addresses[0], *words_of(command, filled, tmp_path / "out")):
         wait_until(has_begun, "nothing is written")
     write_and_connect(node, filled)
+
+
+@pytest.mark.servers(since="1.18.3")
+@pytest.mark.parametrize("rows", [500, ROWS], ids=["in a transaction", "without one"])
+def test_pages_that_cannot_be_delivered_leave_no_reader(rows, launcher, database, tmp_path, monkeypatch) -> None:
+    """This is the worst moment for a kill: the node has the request, and its answer meets a reset."""
+    write = Connection._write
+
+    def vanish(self: Connection, request: memoryview, reply_timeout) -> None:
+        if not re.search(b"data.* FROM sqlite_dbpage", request):
+            return write(self, request, reply_timeout)
+        node.pause(1)
+        write(self, request, reply_timeout)
+        self._stream._socket.close()  # as the end of the process does
+        node.resume(1)
+        raise ConnectionLost("the client has vanished")
+
+    with running_sandbox(1, STEADY_LATENCY_MS, launcher) as node:
+        assert run(node, fill(node, database, "auto_vacuum"), f"DELETE FROM t WHERE rowid > {rows}").code == 0
+        monkeypatch.setattr(Connection, "_write", vanish)
+        assert "has vanished" in run(node, *words_of("backup", database, tmp_path / "out")).stderr
+        assert run(node, database, f"INSERT INTO t SELECT 0, t.b FROM t, t AS other LIMIT {ROWS - rows}").code == 0
+        write_and_connect(node, database)
+
+
+@pytest.mark.servers(since="1.18.3")
+@pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le"])
+def test_pages_that_are_read_in_pieces_equal_the_dump_of_the_node(encoding, node, database) -> None:
+    script = f"PRAGMA encoding='{encoding}'; CREATE TABLE t AS SELECT randomblob(2500000)"
+    assert run(node, database, script).code == 0
+    in_transaction, without_one = io.BytesIO(), io.BytesIO()
+    with Connection.connect(node.addresses[0]) as leader:
+        leader.open(database)
+        dumped = b"".join(part for part in leader.dump(database) if isinstance(part, bytes))
+        by_sql.copy_pages(leader, in_transaction, lambda *_: None, with_lock=False)
+        assert by_sql.copy_pages_if_idle(leader, without_one, lambda *_: None)
+    assert len(dumped) > 2_500_000
+    assert (in_transaction.getvalue() == dumped, without_one.getvalue() == dumped) == (True, True)
 
 
 @pytest.mark.sampled(3)
