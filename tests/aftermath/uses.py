@@ -99,7 +99,7 @@ USES = {
     "select-csv": Use(f"sql -f csv -e '{READ}'", 16 * MB),
     "select-table": Use("sql -f table -e 'SELECT * FROM t'", 8 * MB),
     "select-fresh": Use(f"sql --fresh --readonly -e '{READ}'", 16 * MB),
-    "select-endless": Use(f"sql -e '{_ENDLESS}'", 16 * MB, is_endless=True),
+    "select-endless": Use(f"sql --wait 4 -e '{_ENDLESS}'", 16 * MB, is_endless=True),  # discarded for 40 s
     "dot-dump": _script(".dump\n", 12 * MB),
     "dot-backup": _script(".backup copy.db\n", 12 * MB),
     "dot-import": _script(".import --csv {files}/rows.csv more\n", 10 * MB),

@@ -17,6 +17,7 @@ import sys
 import tempfile
 from itertools import takewhile
 from pathlib import Path
+from xml.etree import ElementTree
 
 from tests.summary import note
 
@@ -101,7 +102,9 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
 
 def run_and_show(release: str, root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:
     """Run tests. Those that fail, and are not on the list, are run again alone to show how. They count in any case."""
-    failed = run(root, tests, [*IN_PARALLEL, "--tb=no", *options], variables)
+    with tempfile.NamedTemporaryFile(suffix=".xml") as results:
+        failed = run(root, tests, [*IN_PARALLEL, "--tb=no", f"--junit-xml={results.name}", *options], variables)
+        first_run = results.read()
     known = {test for test in failed if any(one.covers(release, test) for one in DIFFERENCES)}
     if known:
         print(f"{len(known)} of the failures are on the list of differences.", flush=True)
@@ -111,6 +114,9 @@ def run_and_show(release: str, root: Path, tests: list[str], options: list[str],
     again = run(root, sorted(failed - known), ["--tb=short", *options], variables)
     for test in sorted(failed - known - again):
         report(f"FLAKY: {test} of {release}. If the test is at fault, list it in UNRELIABLE with the reason.")
+        for case in ElementTree.fromstring(first_run).iter("testcase"):
+            if test.endswith(f"::{case.get('name')}"):
+                print("".join(case.itertext()), flush=True)  # how it has failed
     return failed
 
 

@@ -69,7 +69,8 @@ def _lenient(examples: Any) -> Callable[[Any, str, str], bool]:
         return _wording.shows(examples._levelled(screen), examples._levelled(example))
 
     def fits(ports: Any, example: str, screen: str) -> bool:
-        if fits_exactly(ports, example, screen):
+        with_new_fields = re.sub(r"\}(?=[,\]]?$)", ",...}", example, flags=re.MULTILINE)  # at the end of JSON objects
+        if fits_exactly(ports, example, screen) or fits_exactly(ports, with_new_fields, screen):
             return True
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(examples, "_matches", shows)

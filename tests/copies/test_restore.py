@@ -133,6 +133,12 @@ def many_rows(path: Path, rows: int = 25_000) -> Path:
     )
 
 
+@pytest.fixture(autouse=True)
+def _all_progress_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Some tests kill the leader at a certain progress message. A fast restore would otherwise skip that message."""
+    monkeypatch.setattr("dqshell.system.progress._INTERVAL", 0.0)
+
+
 def silence(text: str) -> None:
     """What is said about the progress, to nobody."""
 
@@ -381,7 +387,6 @@ def test_batches_go_on_with_the_next_leader(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr("dqshell.system.progress._INTERVAL", 0.0)  # however fast it is
     cluster = fresh_cluster()
     path = many_rows(tmp_path / "many.db", 50_000)
     leaders: list[int] = []

@@ -361,7 +361,7 @@ def rows_of(session: Session, sql: str) -> tuple[list[tuple[Value, ...]], Error 
 
 def test_a_silent_result_ends_with_the_limit_of_the_statement(bench: Bench) -> None:
     query = QUERIES["several frames"]
-    limits = Limits(statement=0.1)
+    limits = Limits(statement=0.1, wait=2)  # from dqlite 1.18.2 on, the rest of a result is waited for
     with bench.new_session(limits) as session:
         for after in (0, 5, 100, 4000, 5000):
             bench.wire(session).arm(Cut("server", after, "silence"))
