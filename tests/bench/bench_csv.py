@@ -13,7 +13,9 @@ from pathlib import Path
 
 from tests.bench import big
 
-RUNS = 7
+# The node's own time varies by about 20 % from run to run. So the standard error of a ratio is about 0.1 with 7 runs,
+# and 0.03 with 101. Only the comparison with the bare client has a limit, and needs that precision.
+RUNS = {"Go shell": 7, "drain only": 101}
 
 DRAIN = """
 import socket, struct, sys
@@ -55,17 +57,22 @@ def main() -> None:
         drain.write_text(DRAIN)
         commands = {
             "drain only": [sys.executable, str(drain), address, big.SELECT],
-            "dqshell csv": big.dqshell(address, "-f", "csv", big.SELECT),
             "Go shell": big.go_shell(address, big.SELECT),
         }
-        runs = big.in_turn(RUNS, commands)
-    print(f"{rows:,} rows, {RUNS} runs in turn, medians")
+        ours = big.dqshell(address, "-f", "csv", big.SELECT)
+        for other, count in RUNS.items():
+            print(f"{rows:,} rows, {count} runs in turn, medians")
+            _report(big.in_turn(count, {other: commands[other], "dqshell csv": ours}))
+
+
+def _report(runs: dict[str, list[big.Run]]) -> None:
+    """Print the figures of two programs, of which dqshell is the second, and their ratios."""
+    other, ours = runs
     for name, taken in runs.items():
         wall, cpu, memory = map(statistics.median, _values(taken))
         print(f"{name:12} {wall:6.2f} s, {cpu:6.2f} s of CPU, {memory:4.0f} MiB")
-    for other in ("Go shell", "drain only"):
-        ratios = [big.ratio(*both) for both in zip(_values(runs["dqshell csv"]), _values(runs[other]), strict=True)]
-        print(f"dqshell / {other:10} {ratios[0]:5.2f} in time, {ratios[1]:5.2f} in CPU, {ratios[2]:5.2f} in memory")
+    ratios = [big.ratio(*both) for both in zip(_values(runs[ours]), _values(runs[other]), strict=True)]
+    print(f"dqshell / {other:10} {ratios[0]:5.2f} in time, {ratios[1]:5.2f} in CPU, {ratios[2]:5.2f} in memory")
 
 
 def _values(runs: list[big.Run]) -> list[list[float]]:

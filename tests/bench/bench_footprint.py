@@ -2,12 +2,14 @@
 
 Run it by `./dev bench footprint [RELEASE...] [MEGABYTES...]`. It needs the servers of `./dev servers`, and go-dqlite's
 shell from `./dev peers`. Three nodes; the database has had one migration. Each command starts in a new home directory,
-with the database in DQSHELL_DATABASE. The commands take turns; times, pauses and memory are medians.
+with the database in DQSHELL_DATABASE. The commands take turns in a changing order, so that none always inherits the
+memory and the disk from the same other one. Times, pauses and memory are medians.
 """
 
 from __future__ import annotations
 
 import os
+import random
 import shlex
 import shutil
 import statistics
@@ -30,7 +32,12 @@ from tests.twin.application import DATABASE, Application, in_background
 from tests.twin.looking import COMMANDS, add_bulk
 from tests.twin.releases import launcher_of
 
-RUNS = 5
+RUNS = 11
+# Nearly all of a long pause is the time in which the node fills new memory, before it sends its first byte. That varies
+# by a factor of two, whoever asks. The worst of several medians counts, so it takes many runs to compare them.
+LARGE = 250  # MB
+RUNS_IF_LARGE = 25
+BETWEEN_WRITES = 1 / 35  # seconds
 NEVER = 1_000_000  # changes until a snapshot, whose pause and memory would be blamed on a command
 GO, BARE = "go-dqlite's .dump", "bare DUMP and check"
 OURS = {
@@ -72,7 +79,7 @@ class Cost:
 def write(client: Client, cost: Cost, ended: threading.Event) -> None:
     """A pause is the time from one answer to the next. The wait for an answer alone would miss short stalls."""
     last = time.monotonic()
-    while not ended.wait(1 / 35):
+    while not ended.wait(BETWEEN_WRITES):
         try:
             client.execute("INSERT INTO events(note) VALUES ('written')")
         except Failure:
@@ -93,6 +100,8 @@ def measure(cluster: Sandbox, client: Client, words: list[str]) -> Cost:
     with tempfile.TemporaryDirectory() as home, in_background(partial(write, client, cost)):
         variables = {"DQSHELL_SERVERS": ",".join(cluster.addresses), "DQSHELL_DATABASE": DATABASE}
         variables |= {"HOME": home, "PATH": os.environ["PATH"]}
+        # Otherwise, a program that starts fast would always stall the node just after a write, and seem to cost less.
+        time.sleep(random.uniform(0, BETWEEN_WRITES))
         begun = time.monotonic()
         done = subprocess.run(words, cwd=home, env=variables, capture_output=True, check=False)
         cost.seconds = time.monotonic() - begun
@@ -116,9 +125,9 @@ def in_turn(release: str, megabytes: int) -> dict[str, list[Cost]]:
         costs: dict[str, list[Cost]] = {name: [] for name in commands}
         with Client(cluster, leader, DATABASE) as client:
             add_bulk(client, megabytes)
-            for _ in range(RUNS):
-                for name, words in commands.items():
-                    costs[name].append(measure(cluster, client, words))
+            for run in range(RUNS_IF_LARGE if megabytes >= LARGE else RUNS):
+                for name in random.Random(run).sample(list(commands), len(commands)):
+                    costs[name].append(measure(cluster, client, commands[name]))
         return costs
 
 
@@ -146,7 +155,7 @@ def main(words: list[str]) -> None:
     if shutil.which(big.GO_SHELL) is None:
         sys.exit("go-dqlite's shell is missing: apt-get install go-dqlite")
     for release in [word for word in words if not word.isdecimal()] or ["trixie", "forky"]:
-        for megabytes in [int(word) for word in words if word.isdecimal()] or [25, 250]:
+        for megabytes in [int(word) for word in words if word.isdecimal()] or [25, LARGE]:
             report(release, f"{megabytes} MB", in_turn(release, megabytes))
 
 
