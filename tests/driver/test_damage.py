@@ -9,6 +9,7 @@ import subprocess
 import sys
 from contextlib import suppress
 from random import Random
+from threading import current_thread, main_thread
 from typing import TYPE_CHECKING
 
 import pytest
@@ -117,19 +118,23 @@ from dqshell.driver.transport.stream import Stream
 
 sql, memory = sys.argv[-1].encode(), int(sys.argv.pop(1))
 send, receive_into = Stream.send, Stream.receive_into
-answer = [b""]  # instead of the one to the statement: a failure of 1 GiB
+# Only the connection that has sent the statement gets this answer. The search for the leader may still read from others.
+answers = {}
+
+def failure_of_one_gibibyte():
+    yield (1 << 27).to_bytes(4, "little") + bytes(4)
+    yield from [bytes(1 << 16)] * (1 << 14)
 
 def note(self, data, timeout):
     if sql in bytes(data):
-        answer[0] = (1 << 27).to_bytes(4, "little") + bytes(4)
+        answers[self] = failure_of_one_gibibyte()
     return send(self, data, timeout)
 
 def replace(self, buffer, *more):
-    if not answer[0]:
-        return receive_into(self, buffer, *more)
-    buffer[:] = answer[0] + bytes(len(buffer) - len(answer[0]))
-    answer[0] = bytes(1)
-    return len(buffer)
+    for piece in answers.get(self, ()):
+        buffer[: len(piece)] = piece
+        return len(piece)
+    return receive_into(self, buffer, *more)
 
 Stream.send, Stream.receive_into = note, replace
 resource.setrlimit(resource.RLIMIT_AS, (memory, -1))
@@ -154,7 +159,7 @@ def test_an_answer_that_does_not_fit_into_memory_is_an_outcome(
         check=False,
     )
     assert finished.returncode == code, finished.stderr
-    assert any(line.startswith("error: out of memory") for line in finished.stderr.splitlines())
+    assert any(line.startswith("error: out of memory") for line in finished.stderr.splitlines()), finished.stderr
 
 
 def test_whatever_goes_wrong_while_a_write_is_under_way_leaves_it_unknown(
@@ -166,7 +171,9 @@ def test_whatever_goes_wrong_while_a_write_is_under_way_leaves_it_unknown(
         receive = Connection._only_frame
 
         def fail(self: Connection, reply_timeout: object) -> object:
-            receive(self, reply_timeout)  # type: ignore[arg-type]
+            frame = receive(self, reply_timeout)  # type: ignore[arg-type]
+            if current_thread() is not main_thread():  # the search for the leader may still be asking other nodes
+                return frame
             raise RuntimeError("nobody foresaw this")
 
         with monkeypatch.context() as patch:
