@@ -25,6 +25,11 @@ def unforeseen(error: Exception) -> Error:
     what = f"unexpected {type(error).__name__}: {error}"
     if isinstance(error, OSError):  # for example, a message could not be written
         return Error(what)
-    if report_bug is not None:
+    if report_bug is None:
+        return Error(f"a bug in dqshell, or in code that it has called: {what}")
+    try:
         return report_bug(error)
-    return Error(f"a bug in dqshell, or in code that it has called: {what}")
+    except Exception as failure:
+        # Memory or file descriptors may be used up, or an upgrade has replaced our files. The outcome must be told
+        # all the same. Only types are named, because the texts may quote data.
+        return Error(f"unexpected {type(error).__name__}, which could not be recorded ({type(failure).__name__})")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import stat
+import sys
 import threading
 from io import BytesIO, StringIO
 from pathlib import Path
@@ -88,17 +89,21 @@ def test_a_bug_leaves_a_private_file_and_is_in_the_log(
         ("dqshell.driver.sessions.transaction.Transaction.succeeded", "unknown", 5, None),
     ],
 )
+@pytest.mark.parametrize("is_recorded", [True, False], ids=["recorded", "the recorder cannot be loaded"])
 def test_a_bug_is_reported_with_the_outcome_of_the_statement(
-    broken: str, outcome: str, code: int, rows: str | None, cluster: Sandbox, database: str, bugs: Path
+    is_recorded: bool, broken: str, outcome: str, code: int, rows: str | None, cluster: Sandbox, database: str, bugs
 ) -> None:
     where = "-s", ",".join(cluster.addresses), database
     assert within(*where, "CREATE TABLE t(a)").code == 0
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(broken, bug)
+        if not is_recorded:
+            patch.setitem(sys.modules, "dqshell.cli.bug_report", None)
         ended = with_a_bug("--errors", "json", *where, "INSERT INTO t VALUES (1)")
     error = json.loads(ended.stderr)
     assert (error["outcome"], ended.code) == (outcome, code)
-    assert str(next(bugs.iterdir())) in error["message"]
+    assert (str(next(bugs.iterdir())) if is_recorded else "could not be recorded") in error["message"]
+    assert SECRET not in ended.stderr
     assert rows in (None, within(*where, "SELECT count(*) FROM t").stdout)
 
 

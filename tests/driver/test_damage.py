@@ -118,7 +118,7 @@ from dqshell.driver.transport.stream import Stream
 
 sql, memory = sys.argv[-1].encode(), int(sys.argv.pop(1))
 send, receive_into = Stream.send, Stream.receive_into
-# Only the connection that has sent the statement gets this answer. The search for the leader may still read from others.
+# Only the connection of the statement gets this answer. The search for the leader may still read from others.
 answers = {}
 
 def failure_of_one_gibibyte():
