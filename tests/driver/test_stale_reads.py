@@ -11,8 +11,10 @@ import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.releases import identify
+from dqshell.driver.routing.network import Network
 from dqshell.driver.routing.stale_reads import ReadCheck, Vote, Voters
 from dqshell.errors import DatabaseError, Error, NotApplied, Outdated
+from dqshell.wire.messages import Server
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, running_sandbox
 from tests.driver.islands import can_be_had, running
 from tests.limits import LIMIT
@@ -79,6 +81,17 @@ def test_with_one_follower_frozen_the_other_one_does(unhurried: Sandbox, session
         assert time.monotonic() - begun < 1.0
     finally:
         unhurried.resume(number(unhurried, follower))
+
+
+def test_the_connection_to_a_voter_that_was_restarted_is_closed() -> None:
+    with running_sandbox(1, LATENCY_MS) as cluster, closing(Voters(Server(0, ""), [], Network())) as voters:
+        [address] = cluster.addresses
+        voters.named_by(address, LIMIT)
+        [kept] = voters._idle.values()
+        cluster.kill(1)
+        cluster.start(1)
+        assert voters.named_by(address, LIMIT)[1] is not None
+        assert kept.closed
 
 
 def test_with_all_followers_frozen_nobody_does(unhurried: Sandbox, session: Session) -> None:

@@ -52,8 +52,11 @@ class Voters:
     def named_by(self, address: str, seconds: float) -> tuple[str, Server | None]:
         """The address, and the leader that this voter names; None if it does not answer."""
         connection = self._idle.pop(address, None)
+        if connection is not None and not connection.is_valid():
+            connection.close()
+            connection = None
         try:
-            if connection is None or not connection.is_valid():
+            if connection is None:
                 connection = self._network.connect(address, min(seconds, self._network.timeout))
             named = connection.leader()
         except Error:
@@ -68,8 +71,9 @@ class Voters:
 
     def close(self) -> None:
         self._is_closed = True
-        while self._idle:
-            self._idle.popitem()[1].close()
+        for address in self._idle.copy():
+            if connection := self._idle.pop(address, None):  # the thread of a vote may have taken it
+                connection.close()
 
 
 class Vote:
