@@ -1,7 +1,7 @@
 """Run the benchmarks that have a goal, and end with 1 if one is missed. Run it by `./dev bench --check [NAME...]`.
 
-It needs a quiet machine, and about an hour. Ratios and counts hold anywhere; times hold for a machine like that of
-docs/reference/performance.md.
+It needs a quiet machine, and 60 to 90 minutes. Counts hold anywhere. Times hold for a machine like that of
+docs/reference/performance.md, and the ratio for a backup needs a processor with instructions for SHA-256.
 """
 
 from __future__ import annotations
