@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 INSERT, SELECT = "INSERT INTO t VALUES (?)", "SELECT a FROM t"
 BEGINS = ["BEGIN", "BEGIN IMMEDIATE"]
 SAVEPOINTS = ["SAVEPOINT a", "SAVEPOINT b", "RELEASE a", "RELEASE b", "ROLLBACK TO a"]
-WITHOUT_EFFECT = ["SELEC 1", "DELETE FROM missing", "PRAGMA cache_size=900", "PRAGMA foreign_keys=ON"]
+CACHE_SIZE, FOREIGN_KEYS = "PRAGMA cache_size=900", "PRAGMA foreign_keys=ON"
+WITHOUT_EFFECT = ["SELEC 1", "DELETE FROM missing", CACHE_SIZE, FOREIGN_KEYS]
 
 # Something that happens during a step, or None. The world gives each number its meaning.
 ACCIDENTS = st.sampled_from([*[None] * 72, *range(24)])
@@ -45,6 +46,7 @@ class AllOrNothing(RuleBasedStateMachine):
         self.committed: set[int] = set()
         self.numbers = count(1)
         # About the referee's open transaction:
+        self.statements: list[str] = []  # that the user has tried in it, including the running one
         self.has_failed = False  # the user has got an error in it
         self.may_have_lock = False
         self.failed_opener = ""
@@ -162,6 +164,7 @@ class AllOrNothing(RuleBasedStateMachine):
     def _note_end(self) -> None:
         if not self.referee.in_transaction:
             self.committed = self._seen()
+            self.statements = []
             self.has_failed = self.may_have_lock = False
             self.failed_opener = ""
             self.refusals = 0
@@ -181,6 +184,7 @@ class AllOrNothing(RuleBasedStateMachine):
     def _begin_implicitly(self, sql: str) -> None:
         """Begin a transaction where docs/reference/library.md says that the library does."""
         self._note_end()
+        self.statements.append(sql)
         verb = sql.split(maxsplit=1)[0]
         if self.begin == "sqlite3":
             begins = verb in ("INSERT", "DELETE")
@@ -212,7 +216,16 @@ class AllOrNothing(RuleBasedStateMachine):
         else:
             self._follow_failure(sql, error)
 
+    def _ends_mere_queries(self) -> bool:
+        """Whether a BEGIN follows only queries and PRAGMA foreign_keys. See docs/reference/library.md for this rule."""
+        *earlier, running = self.statements
+        return running in BEGINS and set(earlier) - {CACHE_SIZE} == {SELECT, FOREIGN_KEYS}
+
     def _follow_success(self, sql: str) -> None:
+        if self._ends_mere_queries():
+            assert self._seen() == self.committed
+            self.referee.commit()
+            self.has_failed = False
         if self.referee.in_transaction and sql in (*BEGINS, self.failed_opener):
             assert self.has_failed, "the user was never told that the last transaction is gone"
             self.referee.rollback()
