@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -68,9 +68,13 @@ class Reporter:
 
     def _thread_failed(self, failure: threading.ExceptHookArgs) -> None:
         error = failure.exc_value
-        if isinstance(error, Exception) and not self._bugs.is_known(error):
-            bug = unforeseen(error)
-            self._warn(f"work in the background has failed: {bug.message}. {bug.advice}".rstrip())
+        if not isinstance(error, Exception):
+            return
+        with suppress(Exception):  # `unforeseen` says so if bugs cannot be recorded
+            if self._bugs.is_known(error):
+                return
+        bug = unforeseen(error)
+        self._warn(f"work in the background has failed: {bug.message}. {bug.advice}".rstrip())
 
     # Messages. They come from the middle of the driver, so a failure to show one must not reach the statement.
 

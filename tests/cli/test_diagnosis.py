@@ -128,6 +128,19 @@ def test_a_bug_in_other_threads_is_reported_once(node: Pretender, bugs: Path, mo
     assert f"in the background has failed: a bug in dqshell, recorded in {file}" in json.loads(ended.stderr)["message"]
 
 
+def test_a_bug_in_another_thread_is_reported_without_the_recorder(node: Pretender, monkeypatch) -> None:
+    def fail_in_a_thread(*_: object) -> None:
+        thread = threading.Thread(target=bug)
+        thread.start()
+        thread.join()
+
+    monkeypatch.setattr(Console, "line", fail_in_a_thread)
+    monkeypatch.setitem(sys.modules, "dqshell.cli.bug_report", None)
+    ended = with_a_bug("-s", node.address, "--errors", "json", "leader")
+    assert re.search("in the background has failed: .* could not be recorded", json.loads(ended.stderr)["message"])
+    assert SECRET not in ended.stderr
+
+
 def test_without_a_file_the_traceback_is_shown(node: Pretender, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", "/dev/null")
     monkeypatch.setattr(Console, "line", bug)
