@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from ..driver import Result, Value
+from ..driver import Result, Session, Value
+from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS
 from ..sqltext.quoting import quoted
 from ..sqltext.subquery import Subquery
 from .consistent_read import Reader
 
-_HAS_NUL = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
+# The comparison is the quickest way to skip numbers, which sort before all texts.
+_HAS_NUL = "({0} >= '' AND typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
 _AS_BLOB = f"CASE WHEN {_HAS_NUL} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
-# A third faster, because numbers sort before texts, and blobs after them.
-_MAY_HAVE_NUL = "({0} >= '' AND instr({0}, char(0)))"
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
 
@@ -27,18 +27,29 @@ class WholeTexts:
         self._places = self._query.columns
         self._encoding = "utf-8"  # of the database, and so of a text that arrives as a blob
         self.cut = self._columns_with_nul()  # the positions of the columns in which servers would cut a text off
+        if self.cut:
+            [(letter,)] = reader.run("SELECT hex('a')").fetchall()
+            self._encoding = _ENCODINGS[str(letter)]
 
     def _columns_with_nul(self) -> list[int]:
         if not self.names:
             return []
-        # Most tables have no NUL at all, so a quick test comes before the one for each column.
-        any_nul = " OR ".join(map(_MAY_HAVE_NUL.format, self._places))
-        if not self._reader.run(f"{self._query.select('1')} WHERE {any_nul} LIMIT 1").fetchall():
-            return []
-        nul_by_column = ", ".join(f"max({_HAS_NUL.format(place)})" for place in self._places)
-        [(*flags, letter)] = self._reader.run(self._query.select(f"{nul_by_column}, hex('a')")).fetchall()
-        self._encoding = _ENCODINGS[str(letter)]
-        return [place for place, is_cut in enumerate(flags) if is_cut]
+        found: set[int] = set()
+        for page in self._reader.run(self._search()).pages:
+            for row in set(page):
+                found.update(place for place, has_nul in enumerate(row) if has_nul)
+        return sorted(found)
+
+    def _search(self) -> str:
+        """A query with a flag for each column. If the column has a NUL, its flag is set in at least one row."""
+        tests = [_HAS_NUL.format(place) for place in self._places]
+        flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
+        any_nul = " OR ".join(tests)
+        if isinstance(self._reader, Session) and not self._reader.kind.may(HANGS_ON_CUT_RESULTS):
+            # These older servers serve nobody else until a query has filled a message. A sample of the other rows
+            # fills one for about each 4,000 rows, or fewer. For newer servers, a long result is the greater risk.
+            return f"{self._query.select(flags)} WHERE {any_nul} OR random() % 16 = 0"
+        return f"{self._query.select(f'DISTINCT {flags}')} WHERE {any_nul}"
 
     def run(self) -> Result:
         """Run the query, whose rows are for `pages`."""

@@ -58,7 +58,7 @@ GOALS = {
     ],
     "footprint": [
         *[("failed writes", ":", "<=", 0), ("memory kept", ":", "<=", 2)] * 4,
-        # go-dqlite's pause is that of one DUMP request. Ours is that, too, or that of an ordinary read on 1.18.1.
+        # go-dqlite's pause is that of one DUMP request. Our longest is that, too.
         *[("250 MB: longest pause", "ratio", "<=", 1.15), ("250 MB: time of backup", "ratio", "<=", 1.5)] * 2,
     ],
     "restore": [(f"{shape},", "ratio", "<=", 1.5) for shape in ("wide", "narrow", "many", "index")],
