@@ -35,10 +35,15 @@ class PostponedPragma:
         if not transaction.in_progress:
             self._apply()
         elif statement.control == BEGIN or statement.verb == "VACUUM":  # the program expects no transaction here
-            self._session.run(COMMIT)
+            self._end_transaction()
             self._apply()
         elif not (statement.reads or statement.control in (COMMIT, ROLLBACK) or _is_setting(statement)):
             self._replace_transaction()
+
+    def _end_transaction(self) -> None:
+        """A COMMIT can fail with an unknown outcome, which the program would take for that of its own statement. So
+        there is one only if a rollback may undo something, such as a write that was made directly on the session."""
+        self._session.run(COMMIT if self._session.transaction.has_changes else ROLLBACK)
 
     def _apply(self) -> None:
         self._session.run(f"PRAGMA foreign_keys={self.value}")
@@ -54,7 +59,7 @@ class PostponedPragma:
         seen = self._snapshot()
         is_same = False
         try:
-            session.run(COMMIT)
+            self._end_transaction()
             self._apply()
             session.run(BEGIN)
             is_same = self._snapshot() == seen
