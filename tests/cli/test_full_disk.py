@@ -9,6 +9,7 @@ import pytest
 
 from dqshell.errors import SandboxError
 from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.starting import log_of
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.sandbox.conftest import eventually
@@ -51,9 +52,13 @@ def test_writes_fail_until_there_is_space_and_the_nodes_are_restarted(
                 if "is not running" not in error.message:
                     raise
             cluster.start(node.number)
-        assert eventually(lambda: within(*health).code == 0)
-        for node in cluster.nodes:
-            cluster.stop(node.number)
+        try:
+            assert eventually(lambda: within(*health).code == 0), within(*health)
+            for node in cluster.nodes:
+                cluster.stop(node.number)
+        finally:  # pytest shows this after a failure; the logs themselves vanish with the disk
+            for node in cluster.nodes:
+                print(f"the log of node {node.number}:\n{log_of(node)}")
         done = within("inspect", *(node.home for node in cluster.nodes))
         # A leader whose disk is full can use the numbers of entries again, after another node has got them.
         assert done.code == 0 or "differs from the other directories" in " ".join(done.stdout.split()), done
