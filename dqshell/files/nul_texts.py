@@ -28,7 +28,8 @@ class WholeTexts:
         self._encoding = "utf-8"  # of the database, and so of a text that arrives as a blob
         self.cut = self._columns_with_nul()  # the positions of the columns in which servers would cut a text off
         if self.cut:
-            [(letter,)] = reader.run("SELECT hex('a')").fetchall()
+            # A new connection knows the encoding only once it has read the schema.
+            [(letter,)] = reader.run("SELECT hex('a') FROM sqlite_master LIMIT 1").fetchall()
             self._encoding = _ENCODINGS[str(letter)]
 
     def _columns_with_nul(self) -> list[int]:
