@@ -1,0 +1,1 @@
+"""Estimate how much work a statement is for the server, without running it."""

@@ -1,0 +1,101 @@
+"""Estimate how many rows a single loop over a stored table finds."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import sqrt
+from typing import NamedTuple
+
+from ...sqltext.conditions import Condition
+from .catalog import StoredTable
+from .outline import Source
+from .plan import Step
+from .samples import Samples
+
+GUESS = 10  # rows for a value where nothing can be measured; SQLite assumes the same
+
+
+class Loop(NamedTuple):
+    """One run of a loop."""
+
+    visited: float  # rows that it looks at
+    passed: float  # those that are left after comparisons with literal values
+    answered: int = 0  # how many other conditions its index answers
+
+
+class Context(NamedTuple):
+    """How often something runs, and the tables of the loops around it."""
+
+    runs: float = 1
+    tables: tuple[StoredTable, ...] = ()
+
+
+def is_lookup(step: Step, table: StoredTable) -> bool:
+    """Whether the loop searches for a whole primary key."""
+    equal = {column for column, operator in step.terms if operator == "="}
+    return "rowid" in equal or (bool(table.key) and equal.issuperset(table.key))
+
+
+def upper_bound(step: Step, table: StoredTable, size: int, conditions: Sequence[Condition]) -> Loop:
+    """What can be said without samples. `conditions`: all that may concern the loop."""
+    may_have_list = any(condition.operator in ("IN", "") for condition in conditions)
+    rows = 1 if is_lookup(step, table) and not may_have_list else size
+    return Loop(rows, rows)
+
+
+def measured(step: Step, source: Source, size: int, samples: Samples, context: Context, listed: float) -> Loop:
+    """The likely rows. `listed`: those of the subquery after IN that follows the loop in the plan, or 1."""
+    table = source.table
+    assert table is not None
+    # The index is searched for literal values, which can be tried out, or for values from other loops.
+    literal: list[Condition] = []
+    joined = []
+    for column, operator in step.terms:
+        tests = [test for test in source.tests if _answers(table, column, operator, test)]
+        literal += [test for test in tests if test not in literal]
+        if not tests:
+            joined.append((column, operator))
+
+    visited = found = samples.found(table, literal)
+    equal = [column for column, operator in joined if operator == "="]
+    if equal:
+        if is_lookup(step, table) and not literal:
+            visited = 1
+        else:
+            visited = _rows_for_a_value(source, equal, size, samples, context) * found / max(size, 1)
+        lists = [condition for condition in source.select.conditions if condition.operator == "IN"]
+        if any(_answers(table, column, "=", condition) for column in equal for condition in lists):
+            visited *= listed
+    visited = min(within_range(visited, len(joined) - len(equal)), found)
+    share = 1.0
+    if len(source.tests) > len(literal):
+        share = samples.passing(table, source.tests) / (samples.passing(table, literal) or 1)
+    return Loop(visited, visited * share, len(joined))
+
+
+def within_range(rows: float, bounds: int) -> float:
+    """The rows that are left by this many unknown bounds. The width of a range with two is a guess."""
+    return sqrt(rows) if bounds > 1 else rows / (1 + bounds)
+
+
+def _answers(table: StoredTable, column: str, operator: str, condition: Condition) -> bool:
+    """Whether a term of the plan may stand for this condition."""
+    names = (column, *table.key) if column == "rowid" else (column,)
+    operators = {
+        "=": ("=", "==", "IS", "IN"),
+        "<": ("<", "<=", "BETWEEN", "LIKE", "GLOB"),
+        ">": (">", ">=", "BETWEEN", "LIKE", "GLOB", "ISNOT"),
+    }
+    return condition.column is not None and condition.column.name in names and condition.operator in operators[operator]
+
+
+def _rows_for_a_value(source: Source, columns: list[str], size: int, samples: Samples, context: Context) -> float:
+    assert source.table is not None
+    if not all(map(source.table.has, columns)):
+        return GUESS  # an index on an expression
+    spread = samples.spread(source.table, columns)
+    pairs = [(each.column.name, each.other.name) for each in source.select.conditions if each.column and each.other]
+    if source.table in context.tables and (columns[0], columns[0]) in pairs:
+        return spread.common  # the table is joined with itself, so frequent values are also searched for most often
+    # A few searches may all be for frequent values. But searches for different keys find each row only once.
+    return max(spread.average, min(spread.common, size / max(context.runs, 1)))

@@ -1,0 +1,265 @@
+"""Read from the text of a query what its plan does not show.
+
+A plan calls tables by their aliases, which need not be unique, and says nothing of limits, aggregates and filters. So
+the server explains a copy of the query, in which views are written out, and everything after a FROM has a label of its
+own. The label leads from a line of the plan back to the table and its SELECT. The copy is never run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from itertools import count
+from math import inf
+
+from ...sqltext.conditions import ColumnName, Condition, column_name, conditions
+from ...sqltext.tree import GROUP, Node, items, read_tree, split, word_at, written
+from .catalog import Catalog, StoredTable
+
+_CLAUSES = frozenset("SELECT VALUES FROM WHERE GROUP HAVING WINDOW ORDER LIMIT".split())
+_JOIN_KINDS = frozenset("NATURAL LEFT RIGHT FULL OUTER INNER CROSS".split())
+_NO_ALIASES = _JOIN_KINDS | {"", "ON", "USING", "INDEXED", "NOT"}
+_AGGREGATES = frozenset(
+    "avg count group_concat string_agg sum total median percentile percentile_cont percentile_disc "
+    "json_group_array json_group_object jsonb_group_array jsonb_group_object".split()
+)
+_MOST_SOURCES = 1000  # views of views can multiply without bounds
+
+
+class TooComplex(Exception):
+    """The query has too many parts to be judged."""
+
+
+@dataclass(eq=False)
+class Select:
+    """A single SELECT. A compound query has several."""
+
+    label: str  # of the subquery after FROM, view or common table that it belongs to; otherwise ""
+    sources: list[Source] = field(default_factory=list)
+    conditions: list[Condition] = field(default_factory=list)  # except the `tests` of its sources
+    groups: list[ColumnName | None] = field(default_factory=list)  # of GROUP BY or DISTINCT; None for an expression
+    limit: float = inf  # with the OFFSET
+    aggregates: bool = False
+    needs_all_rows: bool = False  # for a window, or an operator such as EXCEPT
+    is_in_result: bool = False  # it is a subquery that runs for each row of a result, after any grouping
+
+    def source_of(self, column: ColumnName | None) -> Source | None:
+        """The one of its stored tables that has this column."""
+        for source in self.sources:
+            if column and source.table and column.table in ("", source.label) and source.table.has(column.name):
+                return source
+        return None
+
+
+@dataclass(eq=False)
+class Source:
+    """One item of a FROM clause."""
+
+    label: str
+    select: Select
+    name: str = ""
+    table: StoredTable | None = None
+    query: str = ""  # the label of the query that makes its rows
+    tests: list[Condition] = field(default_factory=list)  # compare its columns with literal values
+
+
+@dataclass
+class _Scope:
+    """The labels for the names that are visible at some place."""
+
+    common_tables: dict[str, str] = field(default_factory=dict)
+    aliases: dict[str, str] = field(default_factory=dict)
+
+    def inner(self) -> _Scope:
+        return _Scope(dict(self.common_tables), dict(self.aliases))
+
+
+class Outline:
+    """The copy of a query as `sql`, and its `sources` by their labels. Raises TooComplex."""
+
+    def __init__(self, sql: str, catalog: Catalog) -> None:
+        self.sources: dict[str, Source] = {}
+        self._catalog = catalog
+        self._labels = (f"dqshell_{number}" for number in count())
+        catalog.load_tables_of(sql)
+        whole = Node(GROUP, inside=read_tree(sql))
+        self._query(whole, _Scope())
+        self.sql = written(whole.inside)
+
+    def reader_of(self, select: Select) -> Select | None:
+        """The SELECT that has this one in its FROM clause."""
+        readers = [source.select for source in self.sources.values() if source.query == select.label]
+        return readers[-1] if select.label and readers else None
+
+    def _query(self, group: Node, scope: _Scope, label: str = "") -> list[Select]:
+        """Read the query in these parentheses, and replace it with its copy."""
+        scope = scope.inner()
+        nodes = group.inside
+        begin = next((place for place, node in enumerate(nodes) if node.word in ("SELECT", "VALUES")), 0)
+        self._common_tables(nodes[:begin], scope)
+        group.inside = nodes[:begin]
+        parts = split(nodes[begin:], ("UNION", "INTERSECT", "EXCEPT"))
+        selects = []
+        for operator, part in parts:
+            clauses = dict(split(part, _CLAUSES))
+            if len(parts) == 1:
+                _replace_min_or_max(clauses)
+            selects.append(self._select(clauses, scope.inner(), label))
+            group.inside += _joined([(operator, []), *clauses.items()])
+        compares_rows = any(word_at(part, 0) != "ALL" for _, part in parts[1:])
+        for select in selects:
+            select.limit = selects[-1].limit
+            select.needs_all_rows |= compares_rows
+        return selects
+
+    def _common_tables(self, clause: list[Node], scope: _Scope) -> None:
+        definitions = items(clause[2:] if word_at(clause, 1) == "RECURSIVE" else clause[1:])
+        for name, *_ in definitions:
+            scope.common_tables[name.name] = label = next(self._labels)
+            _rename(name, label)
+        for definition in definitions:
+            self._query(definition[-1], scope, definition[0].text)
+
+    def _select(self, clauses: dict[str, list[Node]], scope: _Scope, label: str) -> Select:
+        select = Select(label, limit=_limit(clauses.get("LIMIT", [])))
+        filters: list[list[Node]] = []
+        if "FROM" in clauses:
+            clauses["FROM"] = self._from(clauses["FROM"], select, scope, filters)
+        for nodes in [*filters, clauses.get("WHERE", [])]:
+            self._expressions(nodes, select, scope, is_result=False)
+            for condition in conditions(nodes):
+                source = select.source_of(condition.column)
+                if source and condition.test:
+                    source.tests.append(condition)
+                else:
+                    select.conditions.append(condition)
+        for keyword, nodes in clauses.items():
+            if keyword not in ("FROM", "WHERE"):
+                self._expressions(nodes, select, scope, is_result=keyword != "GROUP")
+        select.groups = _groups(clauses)
+        return select
+
+    def _from(self, clause: list[Node], select: Select, scope: _Scope, filters: list[list[Node]]) -> list[Node]:
+        """Read a FROM clause, add the expressions in it to `filters`, and return its copy."""
+        outside = scope.inner()
+        parts = split(clause, (",", "JOIN", "ON", "USING"))
+        for keyword, nodes in parts:
+            if not nodes:
+                continue
+            if keyword == "ON":
+                filters.append([node for node in nodes if node.word not in _JOIN_KINDS])
+            elif keyword == "USING":
+                columns = map(column_name, items(nodes[0].inside))
+                select.conditions += [Condition(column, "=", column) for column in columns]
+            elif nodes[0].inside and not nodes[0].is_subquery:
+                nodes[0].inside = self._from(nodes[0].inside, select, scope, filters)
+            else:
+                self._source(nodes, select, scope, outside)
+        return _joined(parts)
+
+    def _source(self, nodes: list[Node], select: Select, scope: _Scope, outside: _Scope) -> None:
+        """Read `[schema.]name [(arguments)] [[AS] alias]`, or the same for a subquery, and put in the label."""
+        if len(self.sources) > _MOST_SOURCES:
+            raise TooComplex
+        end = 3 if word_at(nodes[:-1], 1) == "." else 1
+        source = Source(next(self._labels), select, nodes[end - 1].name)
+        self.sources[source.label] = source
+        select.sources.append(source)
+        head = self._resolve(source, nodes[:end], outside)
+        rest = nodes[end:]
+        if word_at(rest, 0) == GROUP:
+            self._expressions(rest[0].inside, select, scope, is_result=False)
+            head.append(rest.pop(0))
+        if word_at(rest, 0) == "AS":
+            del rest[0]
+        alias = source.name if word_at(rest, 0) in _NO_ALIASES else rest.pop(0).name
+        scope.aliases[alias] = source.label
+        nodes[:] = [*head, Node(f"AS {source.label} "), *rest]
+
+    def _resolve(self, source: Source, head: list[Node], scope: _Scope) -> list[Node]:
+        """Find out what a source is. Returns what stands for it in the copy."""
+        schema = head[0].name if len(head) > 1 else ""
+        if not schema and source.name in scope.common_tables:
+            source.query = scope.common_tables[source.name]
+            return [Node(source.query)]
+        if not head[0].is_subquery:
+            view = self._catalog.view(schema, source.name)
+            if not view:
+                source.table = self._catalog.table(schema, source.name)
+                return head
+            self._catalog.load_tables_of(view)
+            head, scope = [_as_subquery(view)], _Scope()
+        source.query = source.label
+        self._query(head[0], scope, source.label)
+        return head
+
+    def _expressions(self, nodes: list[Node], select: Select, scope: _Scope, is_result: bool) -> None:
+        for place, node in enumerate(nodes):
+            before, after = word_at(nodes, place - 1), word_at(nodes, place + 1)
+            if before == "IN" and node.text != GROUP and after not in (".", GROUP):
+                node.text, node.inside = GROUP, read_tree(f"SELECT * FROM {node.text}")
+            if node.is_subquery:
+                for inner in self._query(node, scope):
+                    inner.is_in_result = is_result
+            elif node.text == GROUP:
+                is_window = after == "OVER" or (after == "FILTER" and word_at(nodes, place + 3) == "OVER")
+                aggregates = _is_aggregate(before.lower(), node) and not is_window
+                select.needs_all_rows |= is_window
+                select.aggregates |= aggregates
+                self._expressions(node.inside, select, scope, is_result and not aggregates)
+            elif after == "." and node.name in scope.aliases:
+                _rename(node, scope.aliases[node.name])
+
+
+def _rename(node: Node, label: str) -> None:
+    node.text = label
+    node.is_apart = True
+
+
+def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
+    return [node for keyword, nodes in parts for node in (Node(keyword), *nodes) if node.text]
+
+
+def _as_subquery(view: str) -> Node:
+    nodes = read_tree(view)
+    begin = [node.word for node in nodes].index("AS")
+    columns, body = nodes[begin - 1].inside, nodes[begin + 1 :]
+    if columns:
+        body = read_tree(f"WITH dqshell_view({written(columns)}) AS ({written(body)}) SELECT * FROM dqshell_view")
+    return Node(GROUP, inside=body)
+
+
+def _is_aggregate(function: str, arguments: Node) -> bool:
+    if function in ("min", "max"):
+        return len(items(arguments.inside)) == 1
+    return function in _AGGREGATES
+
+
+def _replace_min_or_max(clauses: dict[str, list[Node]]) -> None:
+    """Turn a lone min(x) or max(x) into ORDER BY x LIMIT 1. Only then does the plan tell whether an index has it."""
+    result = clauses.get("SELECT", [])
+    if word_at(result, 0) not in ("MIN", "MAX") or word_at(result, 1) != GROUP:
+        return
+    is_alone = not any(node.word in (",", "OVER", GROUP) for node in result[2:])
+    if is_alone and column_name(result[1].inside) and clauses.keys() <= {"", "SELECT", "FROM", "WHERE"}:
+        clauses["ORDER"] = read_tree(f"BY {written(result[1].inside)}")
+        clauses["LIMIT"] = [Node("1")]
+        del result[0]
+
+
+def _limit(clause: list[Node]) -> float:
+    numbers = [written(part).strip() for _, part in split(clause, (",", "OFFSET"))]
+    return sum(float(number) if number.isdecimal() else inf for number in numbers)
+
+
+def _groups(clauses: dict[str, list[Node]]) -> list[ColumnName | None]:
+    result = clauses.get("SELECT", [])
+    is_distinct = word_at(result, 0) == "DISTINCT"
+    columns = [dict(split(item, ["AS"])) for item in items(result[1:] if is_distinct else result)]
+    if "GROUP" not in clauses:
+        return [column_name(column[""]) for column in columns if is_distinct]
+    # GROUP BY can name a column of the result by its number or its alias.
+    known = {str(number): column[""] for number, column in enumerate(columns, 1)}
+    known |= {column["AS"][0].name: column[""] for column in columns if column.get("AS")}
+    terms = items(clauses["GROUP"][1:])
+    return [column_name(known.get(term[0].name, term) if len(term) == 1 else term) for term in terms]

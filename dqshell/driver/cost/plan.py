@@ -1,0 +1,74 @@
+"""Read the rows of EXPLAIN QUERY PLAN, as SQLite words them from 3.36 on."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ...sqltext.quoting import fold
+
+_LABEL = re.compile(r"(?:SCAN|SEARCH|MATERIALIZE|CO-ROUTINE) (\S+)")
+_TERMS = re.compile(r" USING .*? \((.*[?)])\)")
+_TERM = re.compile(r"(.+?)([=<>])[(?,)]+")
+
+
+@dataclass
+class Step:
+    """A line of a plan. Of the loops among the `steps` below it, each runs inside of the one before."""
+
+    text: str
+    steps: list[Step] = field(default_factory=list)
+
+    @property
+    def is_loop(self) -> bool:
+        return self.text.startswith(("SCAN ", "SEARCH ", "MULTI-INDEX OR"))
+
+    @property
+    def makes_table(self) -> bool:
+        """Whether it runs a subquery whose rows a later loop reads."""
+        return self.text.startswith(("MATERIALIZE ", "CO-ROUTINE "))
+
+    @property
+    def label(self) -> str:
+        """The name of what it reads or makes; or ""."""
+        if self.text == "MULTI-INDEX OR":
+            return self.branches[0].label
+        match = _LABEL.match(self.text)
+        return match[1] if match else ""
+
+    @property
+    def branches(self) -> list[Step]:
+        """For a loop that uses an index for each side of an OR, those searches."""
+        return [step for branch in self.steps for step in branch.steps if step.is_loop]
+
+    @property
+    def terms(self) -> list[tuple[str, str]]:
+        """What an index is searched for: each folded column with "=", "<" or ">"."""
+        listed = _TERMS.search(self.text)
+        matches = map(_TERM.fullmatch, listed[1].split(" AND ") if listed else [])
+        return [(fold(match[1]), match[2]) for match in matches if match]
+
+    @property
+    def scans(self) -> bool:
+        """Whether the loop reads all rows or a range of them, and not only those with some value."""
+        return not self.branches and all(operator != "=" for _, operator in self.terms)
+
+    def says(self, words: str) -> bool:
+        return f" {words} " in f" {self.text} "
+
+    def walk(self) -> Iterator[Step]:
+        yield self
+        for step in self.steps:
+            yield from step.walk()
+
+
+def read_plan(rows: Sequence[Sequence[Any]]) -> Step:
+    root = Step("")
+    steps: dict[int, Step] = {}
+    for number, parent, _, text in rows:
+        step = Step(text)
+        steps.get(parent, root).steps.append(step)
+        steps[number] = step
+    return root

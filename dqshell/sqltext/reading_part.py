@@ -1,0 +1,58 @@
+"""Turn a write into the query that finds its rows. Servers explain a write only with the write lock, or not at all."""
+
+from __future__ import annotations
+
+from .statement import Statement
+from .tree import Node, leaves, read_tree, split, word_at, written
+
+
+def reading_part(statement: Statement) -> str:
+    """A query that reads what the statement reads; "" if it reads no rows. Upserts and RETURNING are left out."""
+    if statement.verb in ("SELECT", "VALUES"):
+        return statement.sql
+    target = statement.target
+    if target is None:
+        return ""
+    if statement.verb in ("INSERT", "REPLACE") and not statement.mentions("select"):
+        return ""  # only saves the time for reading many values
+    rest = read_tree(statement.sql[target.end :])
+    if not statement.changes_rows:
+        return _of_creation(target.kind, rest) if statement.verb == "CREATE" else ""
+
+    common_tables = read_tree(statement.sql[: target.begin])
+    while common_tables and not common_tables[-1].is_subquery:
+        common_tables.pop()
+    if statement.verb in ("UPDATE", "DELETE"):
+        return f"{written(common_tables)} {_of_change(target.sql, rest)}"
+    rows = _of_insert(rest)
+    if rows and common_tables:
+        return f"{written(common_tables)} SELECT * FROM ({rows})"
+    return rows
+
+
+def _of_creation(kind: str, rest: list[Node]) -> str:
+    if kind == "index":
+        return f"SELECT * FROM {written(rest[1:2])}"
+    if kind == "table" and word_at(rest, 0) == "AS":
+        return written(rest[1:])
+    return ""
+
+
+def _of_change(table: str, rest: list[Node]) -> str:
+    parts = split(rest, ("SET", "FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"))
+    clauses = {keyword: written(nodes) for keyword, nodes in parts}
+    # Assignments are valid as comparisons.
+    sql = f"SELECT {clauses.get('SET', '1')} FROM {table} {clauses['']}"
+    if "FROM" in clauses:
+        sql += f", {clauses['FROM']}"
+    return sql + "".join(f" {word} {clauses[word]}" for word in ("WHERE", "ORDER", "LIMIT") if word in clauses)
+
+
+def _of_insert(rest: list[Node]) -> str:
+    rows: list[Node] = []
+    for place, node in enumerate(rest):
+        if node.word == "RETURNING" or (node.word, word_at(rest, place + 1)) == ("ON", "CONFLICT"):
+            break
+        if rows or node.word in ("SELECT", "VALUES", "WITH"):
+            rows.append(node)
+    return written(rows) if any(node.word == "SELECT" for node in leaves(rows)) else ""

@@ -1,0 +1,87 @@
+"""Read SQL as a tree of tokens and parentheses, which can be edited and written out again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+
+from .quoting import folded_name
+from .tokens import read_tokens
+
+GROUP = "()"
+
+
+@dataclass
+class Node:
+    """A token; or, with the text GROUP, a pair of parentheses and what is `inside` of them."""
+
+    text: str
+    is_apart: bool = True  # a blank stands before it
+    inside: list[Node] = field(default_factory=list)
+
+    @property
+    def word(self) -> str:
+        return self.text.upper()
+
+    @property
+    def name(self) -> str:
+        return folded_name(self.text)
+
+    @property
+    def is_subquery(self) -> bool:
+        return word_at(self.inside, 0) in ("SELECT", "VALUES", "WITH")
+
+
+def read_tree(sql: str) -> list[Node]:
+    levels: list[list[Node]] = [[]]
+    for token in read_tokens(sql):
+        if token == "(":
+            group = Node(GROUP, token.is_apart)
+            levels[-1].append(group)
+            levels.append(group.inside)
+        elif token == ")" and len(levels) > 1:
+            levels.pop()
+        elif token != ";":
+            levels[-1].append(Node(str(token), token.is_apart or not token.begin))
+    return levels[0]
+
+
+def written(nodes: Sequence[Node]) -> str:
+    parts = []
+    for node in nodes:
+        if node.is_apart:
+            parts.append(" ")
+        parts.append(f"({written(node.inside)})" if node.text == GROUP else node.text)
+    return "".join(parts)
+
+
+def word_at(nodes: Sequence[Node], place: int) -> str:
+    """The token at this place in capitals; "" if there is none."""
+    return nodes[place].word if 0 <= place < len(nodes) else ""
+
+
+def leaves(nodes: Sequence[Node]) -> Iterator[Node]:
+    """All tokens at any depth, without the parentheses."""
+    for node in nodes:
+        if node.text == GROUP:
+            yield from leaves(node.inside)
+        else:
+            yield node
+
+
+def split(nodes: Sequence[Node], keywords: Collection[str]) -> list[tuple[str, list[Node]]]:
+    """Cut at these keywords. Each part comes with the keyword before it, and the first with ""."""
+    parts: list[tuple[str, list[Node]]] = [("", [])]
+    for place, node in enumerate(nodes):
+        is_comparison = node.word == "FROM" and word_at(nodes, place - 1) == "DISTINCT"
+        is_name = node.word == "WINDOW" and word_at(nodes, place + 2) != "AS"  # the word is not reserved
+        if node.word in keywords and not (is_comparison or is_name):
+            parts.append((node.word, []))
+        else:
+            parts[-1][1].append(node)
+    return parts
+
+
+def items(nodes: Sequence[Node]) -> list[list[Node]]:
+    """The parts between commas."""
+    return [part for _, part in split(nodes, [","]) if part]
