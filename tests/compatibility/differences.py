@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-RELEASES = ["ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
+RELEASES = ["ee6b721", "ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
 
 # Tests that fail by chance, although the program is right. Each is mended in today's suite.
 UNRELIABLE = {
