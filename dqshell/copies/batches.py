@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
 from ..system.log import Logger
 from .loading import Loading
@@ -55,14 +56,14 @@ class Batches:
             if _outcome(error) is Outcome.NOT_APPLIED:
                 raise
             raise self._stopped_by(error) from None
+        is_loaded = False
         try:
-            self._load()
+            with self._session.load.running(self._source.size):
+                self._load()
+                is_loaded = True
+                self._session.commit(self._swap, again=True)
         except (Error, Cancelled) as error:
-            raise self._stopped_by(error) from None
-        try:
-            self._session.commit(self._swap, again=True)
-        except (Error, Cancelled) as error:
-            if _outcome(error) is not Outcome.NOT_APPLIED:
+            if is_loaded and _outcome(error) is not Outcome.NOT_APPLIED:
                 raise
             raise self._stopped_by(error) from None
 
@@ -121,9 +122,12 @@ class Batches:
         except (Error, Cancelled):
             advice.append(f"It could not clean up: {how_to_clean_up(database)}")
         detail = f"nothing was restored, and {database} has its old content"
+        again = f"To start again, run:\n  {restore_command(self._source.origin, database)}"
         if self._empties:
             detail = f"nothing was restored, and {database} may be empty"
-            advice = [f"To start again, run:\n  {restore_command(self._source.origin, database)}"]
+            advice = [again]
+        if isinstance(cause, LoadStopped):
+            advice = [f"{cause.advice} {again}"]
         if self._saved:
             advice.append(f"To bring the old content back instead, run:\n  {restore_command(self._saved, database)}")
         error = Error(cause.reason, advice="\n".join(advice)).amended(context=cause.context)

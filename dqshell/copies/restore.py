@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ..driver import Session
-from ..driver.quirks.releases import COMPARES_BEGINNINGS, DIES_OF_READERS
+from ..driver.quirks.releases import COMPARES_BEGINNINGS
 from ..driver.routing.databases import find, may_confuse
 from ..driver.routing.member_releases import risk_of_another_database
 from ..driver.sessions.exactly_once.token import TABLE_EXISTS
@@ -47,7 +47,6 @@ It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, n
 
 CLEANING_UP = "drop the tables of unfinished restores"
 
-_LARGE_INDEX = 16 << 20  # bytes; two commits of this size are enough for DIES_OF_READERS
 _FULL = 1  # as a value of auto_vacuum
 _NAMED = 10  # tables that a message names
 
@@ -195,14 +194,8 @@ class Restore:
         if self.no_swap:
             fate = "saved to a file, and dropped first" if self.must_save else "dropped first"
             yield f"{self.no_swap}. So its old content is {fate}. Programs will find no tables until the end"
-        elif self.in_batches and self.replaces and self._plain.kind.may(DIES_OF_READERS):
-            large = [name for name, size in self.source.index_sizes().items() if size > _LARGE_INDEX]
-            if large:
-                yield (
-                    f"building the {plural(len(large), 'index', 'indexes')} {listed(large, _NAMED)} takes large "
-                    "commits, which can crash this release's leader if a program reads at that moment. Stop the "
-                    f"programs that use {self.database} first"
-                )
+        if warning := self._plain.load.take_warning(self.source.size):
+            yield warning
 
     def notices(self) -> Iterator[str]:
         """What else happens, and in what the database will differ from the file. Raises Error."""

@@ -9,6 +9,7 @@ from typing import Any
 from ..driver import Result, Session, Value
 from ..driver.sessions.atomic import Atomic
 from ..driver.sessions.exactly_once.token import TABLE
+from ..driver.sessions.retry_rule import Attempts
 from ..driver.sessions.schema_changes import keeping_copies_safe
 from ..driver.sessions.transaction import Transaction
 from ..errors import ReadCutOff, TransactionLost
@@ -35,6 +36,7 @@ class RestoringSession:
         self.progress: ReportProgress = str
         self.database = session.database
         self.schema = SchemaReader(lambda sql, params: session.run(sql, params).fetchall())
+        self.retry_rule, self.load = session.retry_rule, session.load
         self._session = session
         session.declared.unguarded = True
 
@@ -76,7 +78,9 @@ class RestoringSession:
                 block.discard()  # it was begun on a new connection
 
     def commit(self, work: Callable[[], None], again: bool) -> None:
-        """Do the work in a transaction. If that is certainly lost, repeat it if `again` allows it."""
+        """Do the work in a transaction. If that is certainly lost, repeat it once if `again` allows it."""
+        # A restore runs no query of the user's and no trigger, and sizes its own statements so that none takes long.
+        attempts = Attempts(self.retry_rule, most=2 if again else 1, is_short=True)
         while True:
             try:
                 with self.atomic(write=True):
@@ -84,9 +88,7 @@ class RestoringSession:
                         work()
                     self.progress("waiting for a majority to confirm it")
             except TransactionLost as error:
-                if not again:
-                    raise
-                again = False
+                attempts.failed(error)
                 _log.info("a transaction of the restore was lost, and is repeated")
                 self.progress(f"starting the transaction again: {error.message}")
             else:

@@ -24,7 +24,6 @@ Result = TypeVar("Result")
 
 _SIZE = ("page_count", "freelist_count", "page_size")
 _SETTINGS = ("user_version", "application_id")
-_INDEX_ENTRY = 27  # bytes; a guess, for an SQLite that cannot measure an index
 _OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
@@ -105,17 +104,6 @@ class SqliteFile:
     def count(self, table: str) -> int:
         """The rows of a table that are restored."""
         return self._counts.get(fold(table), 0)
-
-    def index_sizes(self) -> dict[str, int]:
-        """About how many bytes each index has, including those behind constraints."""
-        measure = "SELECT total(pgsize - unused) FROM dbstat WHERE name = ?"
-        sizes = {}
-        for index in self.schema.objects("index"):
-            try:
-                sizes[index.name] = int(self._connection.execute(measure, [index.name]).fetchone()[0])
-            except (sqlite3.Error, UnicodeError):
-                sizes[index.name] = self.count(index.table) * _INDEX_ENTRY
-        return sizes
 
     def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:
         """Yield all rows of a table `most` at a time. The `columns` are SQL."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Effect, Error, ExitCode, Interrupted, Outcome, Partial, reason_of
 from ..output.console import Console
 from ..output.report import Place
@@ -63,8 +64,9 @@ class Failures:
         error = with_advice(error, self._executor.session, self._console, script)
         if self._in_script:
             is_command = self._position.if_interrupted is not None
+            is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
             # A dot-command that is partly done must be finished first. Its error says how.
-            if place is not None and error.exit_code in _RESUMABLE and not (is_command and error.stays):
+            if place is not None and is_resumable and not (is_command and error.stays):
                 place = place._replace(resume=self._resume_at(error, place))
             error = for_a_script(error, self._position.following, is_command)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))

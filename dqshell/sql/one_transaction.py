@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from ..driver import Result, Session, Value
 from ..driver.bulk.pack import OneRequest
 from ..driver.sessions.foreign_keys import turns_on
+from ..driver.sessions.retry_rule import Attempts
 from ..errors import Error, InterfaceError, TransactionLost
 from ..output.console import Console
 from ..output.report import Place
@@ -80,10 +81,11 @@ class OneTransaction:
 
     def run(self, statement: Statement, params: Sequence[Value] | OneRequest, place: Place | None = None) -> Result:
         """Run a statement of the input. Raises Error."""
+        attempts = Attempts(self._session().retry_rule)
         try:
             result = self._session().run(statement, params)
         except TransactionLost as error:
-            self._run_again(error)
+            self._run_again(error, attempts)
             return self._session().run(statement, params)
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
         if statement.yields_rows or self._size > _MOST:
@@ -92,11 +94,12 @@ class OneTransaction:
             self._kept.append((statement, params, place))
         return result
 
-    def _run_again(self, error: TransactionLost) -> None:
+    def _run_again(self, error: TransactionLost, attempts: Attempts) -> None:
         """Run everything so far on the new leader. Raises the error if that is impossible."""
         kept, self._kept = self._kept, None
         if kept is None or not self._begun:
             raise error
+        attempts.check(error)
         self._console.notice(f"{error.message}; running all of it again")
         if self._session().transaction.is_lost:
             self._session().run(ROLLBACK)

@@ -85,10 +85,10 @@ def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, mo
 
 
 @pytest.mark.servers(since="1.18.2")
-def test_a_large_index_gets_a_warning(node, monkeypatch):
+def test_a_large_file_gets_a_warning(node, monkeypatch):
     assert "warning" not in dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr
-    monkeypatch.setattr(restore, "_LARGE_INDEX", 10)
-    assert dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr == Facts("warning", "by_parent", "crash")
+    monkeypatch.setattr("dqshell.driver.sessions.large_loads.LARGE", 10)
+    assert dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr == Facts("warning", "library", "crash")
 
 
 @pytest.mark.servers(since="1.18.2")

@@ -80,9 +80,10 @@ _CODES = {"is locked": 5, "is full": 13, "NOT NULL": 1299, "UNIQUE": 2067, "FORE
 _TIMED = (
     *("driver.node.cut_results", "driver.node.exchange", "driver.node.silence", "driver.routing.link"),
     *("driver.routing.reply", "driver.sessions.outcome", "driver.sessions.state", "driver.sessions.transaction"),
-    *("driver.sessions.exactly_once.in_doubt", "driver.sessions.sending", "driver.bulk.insert"),
+    *("driver.sessions.exactly_once.in_doubt", "driver.sessions.sending"),
     *("cluster.leadership.leadership_round", "system.deadline"),
     *("cluster.readiness.write_probe", "cluster.status.probe"),
+    *("driver.sessions.large_loads", "driver.sessions.retry_rule"),
 )
 
 
@@ -311,6 +312,8 @@ class _Stream:
 
     def _text_of(self, request: Any) -> str:
         match request:
+            case messages.QuerySql() if request.sql.startswith("EXPLAIN QUERY PLAN"):  # which does not run the query
+                return f"EXPLAIN QUERY PLAN of {len(request.sql)} characters"
             case messages.ExecSql() | messages.QuerySql():
                 return request.sql
             case messages.Exec():

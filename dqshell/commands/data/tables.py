@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
+from typing import Any
 
 import click
 
@@ -33,7 +34,7 @@ from ..framework.options import (
     show_options,
     statement_timeout_option,
 )
-from ..framework.parsing import FILE_OR_STREAM, Command, Kind, PathKind
+from ..framework.parsing import FILE_OR_STREAM, ORDER, Command, Kind, PathKind
 from ..sql.kubernetes import warn_of_import
 from .arguments import check_order
 
@@ -45,6 +46,9 @@ _OTHERS = frozenset(
     """.split()
 )
 _OTHER_TEXTS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
+_OF_THE_IMPORT = (  # the options that a resumed import must have again
+    "table format headers columns skip_lines delimiter quote encoding sheet types null batch on_error reject".split()
+)
 _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
 
 
@@ -162,6 +166,7 @@ def import_(
         reject=reject,
         types=types,
     )
+    resuming = partial(_resuming, dict(call.values), database, file)
     call.values.update(format=None, headers=None)  # they are about the file, not about results
     if file == "-":
         source = ImportSource("standard input", call.environment.stdin)
@@ -170,7 +175,17 @@ def import_(
     with source, call.session(database, asks=False) as session:
         warn_of_import(call.console, session, table)
         with Tokens(session):
-            return Import(session, call.console, plan).run(source)
+            return Import(session, call.console, plan, resuming).run(source)
+
+
+def _resuming(values: Mapping[str, Any], database: str, file: str, skip: int) -> str:
+    """The import that has these values of options, with another --skip."""
+    words = []
+    for name in _OF_THE_IMPORT:
+        if name in values.get(ORDER, ()):
+            flag = f"--{name.replace('_', '-')}"
+            words += [flag] if values[name] is True else [flag, str(values[name])]
+    return shell_command("dqshell", "import", *words, "--skip", str(skip), "--", database, file)
 
 
 def settings_for(path: str, mode: str = "") -> Settings:

@@ -7,7 +7,7 @@ from time import strftime
 
 from ...cluster.status.target import Target
 from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
-from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
+from ...errors import Cancelled, InterfaceError, Interrupted
 from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
 from ...system.interrupts import sleep
@@ -17,6 +17,7 @@ from ..framework.dot_command import Shell, check_free, dot_command
 from ..framework.options import choose
 from ..framework.words import on_or_off
 from . import queries
+from .watching import Watch
 
 _command = partial(dot_command, "Session")
 
@@ -249,7 +250,8 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
 def _watch(shell: Shell, seconds: str, sql: str) -> None:
     """Repeat a statement until Ctrl-C.
 
-    It goes on when the leader changes. It stops at any other error, and if the outcome of the statement is unknown.
+    It goes on when the leader changes. It stops at any other error, if the outcome of the statement is unknown, and if
+    the statement may have stopped a node.
 
     Examples:
       .watch 2 SELECT count(*) FROM jobs
@@ -260,21 +262,17 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
         pause = 0.0  # refused below
     if not 0.1 <= pause <= 1e6:
         raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
+    watch = Watch(shell, sql.rstrip().rstrip(";"))
     shell.console.is_watching = True
     try:
         while True:
             shell.console.line(strftime("-- %H:%M:%S"))
             shell.console.flush()  # show the last result while the next answer is slow
             try:
-                shell.execute(sql.rstrip().rstrip(";"))
+                watch.run_once()
             except Interrupted:
                 shell.failures.interrupted = True
                 return
-            except Error as error:
-                # Only these two say that the statement was not applied, and that the next try may succeed.
-                if error.exit_code not in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED):
-                    raise
-                shell.console.error(error)
             shell.console.done()
             sleep(pause)
     except Cancelled:

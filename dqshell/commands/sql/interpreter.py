@@ -283,6 +283,7 @@ class Interpreter:
         position.number += 1
         position.if_interrupted = self._executor.ran = None
         self._had_unconfirmed_reads = self.session.reads.is_open
+        self.session.load.is_running = self.reads_script
         if not transaction.in_progress:
             position.began = position.number
         is_one_of_many = self._in_script and (position.number > 1 or has_more)
@@ -357,7 +358,10 @@ class Interpreter:
 
         `behind`: the items after it.
         """
-        self.session.creation.behind = behind
+        session = self.session
+        session.creation.behind = behind
+        if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
+            session.retry_rule.check_next(Statement(sql))
         self._executor.run_statement(sql, params, self.position.place, is_typed=not self.reads_script, behind=behind)
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:

@@ -21,9 +21,9 @@ from ...errors import (
     ReadCutOff,
     TransactionLost,
 )
-from ...system.interrupts import sleep
 from ...system.log import Logger
 from ..node.signals import without_statement
+from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
 from .batch import BadRow, Batch, InsertStatement, Rejected, Row
 from .pack import Pack, size_of
@@ -33,9 +33,6 @@ _log = Logger(__name__)
 
 ROWS, SIZE = 10_000, 1 << 20  # limits of a batch, far below the size at which old servers lose the leadership
 CAREFUL_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
-
-_ATTEMPTS = 6  # for one batch, if the leadership keeps moving
-_DEATHS = 2  # connections that may die during one batch, because the batch may have crashed the server
 
 _ROWS_YIELDED = 100  # SQLITE_ROW
 
@@ -104,13 +101,14 @@ class Bulk:
     def check(self) -> None:
         """Compile the statement without running it, to find errors that affect all rows. Raises Error."""
         sql, params = f"EXPLAIN {self._insert.sql(1)}", [None] * self._insert.width
-        for _ in range(_ATTEMPTS):
+        attempts = Attempts(self._session.retry_rule, is_short=True)  # EXPLAIN runs nothing
+        while True:
             try:
                 for _ in self._session.run(sql, params).pages:
                     pass
                 return
-            except ReadCutOff:  # EXPLAIN runs nothing, so it was not the cause
-                pass
+            except ReadCutOff as error:
+                attempts.failed(error)
             except ProgrammingError as error:
                 if error.code != _ROWS_YIELDED:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
                     raise
@@ -237,18 +235,13 @@ class Bulk:
 
     def _apply(self, batch: Batch, careful: bool) -> None:
         """Try until the batch is applied and counted, or cannot be."""
-        attempts = deaths = 0
+        attempts = Attempts(self._session.retry_rule)
         while True:
             try:
                 return self._attempt(batch, careful)
             except TransactionLost as error:
-                attempts += 1
-                if error.code is None:  # the node did not answer, so the batch may have crashed it
-                    deaths += 1
-                if attempts == _ATTEMPTS or deaths == _DEATHS:
-                    raise
+                attempts.failed(error)
                 _log.info("a batch was lost with its transaction (code %s), and is sent again", error.code)
-                sleep(0.02 * attempts)
 
     def _attempt(self, batch: Batch, careful: bool) -> None:
         try:

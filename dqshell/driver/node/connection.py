@@ -150,7 +150,12 @@ class Connection(Exchange, ABC):
     @property
     def unread_queries(self) -> list[str]:
         """The queries that were sent, also in advance, and whose results were not read to their end."""
-        return [sql for sql in (self._query, self._skipped, *self._ahead) if sql and isinstance(sql, str)]
+        return [self._query, *self.queries_ahead] if self._query else self.queries_ahead
+
+    @property
+    def queries_ahead(self) -> list[str]:
+        """Those of them that were sent in advance, and that nobody has asked for yet."""
+        return [sql for sql in (self._skipped, *self._ahead) if sql and isinstance(sql, str)]
 
     @property
     def has_sent_ahead(self) -> bool:

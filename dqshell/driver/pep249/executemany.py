@@ -71,17 +71,26 @@ class ManyRows:
         """Run the statement for all rows. Raises Error, and whatever the iterator raises."""
         is_part = self._is_part = self._session.transaction.in_progress
         try:
-            try:
+            if is_part:
                 self._run(rows, is_part)
-            except Exception:
-                if not is_part and self._failure is None:
-                    self.flush()  # the rows before one that cannot be sent
-                raise
-            self.flush()
+                self.flush()
+            else:
+                self._load(rows)
         except Error as error:
             if is_part or not self.changed:
                 raise
             raise after_changes(error, f"{counted(self.changed, 'row')} changed") from None
+
+    def _load(self, rows: Iterable[Any]) -> None:
+        """Apply the rows outside of a transaction, on whichever node leads."""
+        with self._session.load.running():
+            try:
+                self._run(rows, is_part=False)
+            except Exception:
+                if self._failure is None:
+                    self.flush()  # the rows before one that cannot be sent
+                raise
+            self.flush()
 
     def _run(self, rows: Iterable[Any], is_part: bool) -> None:
         left = iter(rows)

@@ -6,12 +6,14 @@ was not is run on the next leader, but only if the cluster caused the failure.
     Run (this module)   tries one leader after another
       sending.py        makes one attempt, and knows at each moment how far the statement has come
       outcome.py        has the rules: what an error means, and whether another attempt is safe
+      retry_rule.py     forbids another attempt if the statement may have stopped its node
       settling.py       applies them after the last attempt, and brings the session's state up to date
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 
 from ...errors import (
@@ -19,6 +21,7 @@ from ...errors import (
     DatabaseError,
     Effect,
     Error,
+    NoLeader,
     NotApplied,
     ProgrammingError,
     ReadCutOff,
@@ -37,6 +40,7 @@ from ..routing.reply import Result
 from .background import Keeper
 from .binding import bound
 from .outcome import Retries, kind_of
+from .retry_rule import Attempts
 from .sending import BulkWork, Phase, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
@@ -56,12 +60,13 @@ class Run:
         self._statement = sender.statement
         self._sender = sender
         self._settlement: Settlement | None = None
+        self._attempts = Attempts(state.retry_rule)
 
     @property
     def settlement(self) -> Settlement:
         """Only a statement that fails needs one."""
         if self._settlement is None:
-            self._settlement = Settlement(self._state, self._sender)
+            self._settlement = Settlement(self._state, self._sender, self._attempts)
         return self._settlement
 
     def result(self, params: Params | Mapping[str, Value] | BulkWork) -> Result:
@@ -122,8 +127,9 @@ class Run:
                 return self.settlement.in_lost_transaction()
             connection = self._connection(is_retry=retries is not None)
             try:
-                return self._with_later_pages(sender.attempt(connection, params))
+                return self._with_later_pages(sender.attempt(connection, params), connection, params)
             except DatabaseError as error:
+                self._note_failure(error, connection, params)
                 if self.settlement.is_in_doubt:
                     # A COMMIT had no answer, but its token tells what became of it.
                     result = self.settlement.resolve_doubt(error)
@@ -134,19 +140,30 @@ class Run:
                 if not retries.allow(error, self._statement, state.transaction, sender.is_committing):
                     return self._fail(error, params)
                 self._prepare_retry(error)
+                if self._attempts.objection():
+                    return self._fail(error, params)
             retries.pause()
 
     def _connection(self, is_retry: bool) -> Connection:
-        """The connection to the leader, if the statement may run on it. Raises NoLeader, NotApplied, Refused."""
+        """The connection to the leader, if the statement may run on it. Raises NoLeader, NotApplied, Refused,
+        LoadStopped."""
         state, statement = self._state, self._statement
         state.temporary.check(statement)
         then = ""
         if is_retry:
             then = "the query is run again" if statement.reads else "the statement was not applied, and is run again"
         connection = state.ready(then, is_for_reading=statement.reads)
+        if state.load.must_wait and statement.lasts and not state.transaction.is_open:
+            state.load.wait()
+            state.check()
+            connection = state.ready(then)
         if state.link.strangers and statement.writes:
             state.link.check_strangers()
         return connection
+
+    def _note_failure(self, error: DatabaseError, connection: Connection, params: Params | BulkWork) -> None:
+        values = params if isinstance(params, (list, tuple)) else ()
+        self._state.retry_rule.note(error, connection, self._statement, values, self._sender.had_changes)
 
     def _prepare_retry(self, error: DatabaseError) -> None:
         self._sender.phase = Phase.UNSENT
@@ -161,7 +178,15 @@ class Run:
         verdict = self.settlement.after_error(error, is_taken_back=isinstance(params, BulkWork))
         if self._statement.control == ROLLBACK and isinstance(verdict, TransactionLost):
             return self.settlement.in_lost_transaction()
-        raise verdict from None
+        raise self._with_objection(verdict, error) from None
+
+    def _with_objection(self, verdict: DatabaseError, cause: DatabaseError) -> DatabaseError:
+        """Do not advise the user to run again what we would not. After a crash, nobody leads who could be asked."""
+        objection = ""
+        if isinstance(verdict, NotApplied) and not cause.may_have_crashed and not isinstance(cause, TimedOut):
+            with suppress(NoLeader):
+                objection = self._attempts.objection()
+        return verdict.amended(advice=objection) if objection else verdict
 
     # The end of the statement.
 
@@ -170,6 +195,8 @@ class Run:
         state.counters.succeeded(statement, result)
         if statement.reads:
             return
+        if state.load.is_running and state.link.connection is not None:
+            state.load.count(state.link.connection)
         if not state.transaction.is_open and state.link.connection is not None:
             state.commits.finish(state.link.connection)
         if state.temporary.are_there or statement.makes_temporary:
@@ -216,11 +243,11 @@ class Run:
 
     # Rows that arrive after `result` has returned.
 
-    def _with_later_pages(self, result: Result) -> Result:
+    def _with_later_pages(self, result: Result, connection: Connection, params: Params | BulkWork) -> Result:
         """If a query has more rows than those that are here, let its result read them on demand."""
         rows = self._sender.unread_rows
         if rows is not None:
-            result.pages = self._keeper.between(self._pages(rows))
+            result.pages = self._keeper.between(self._pages(rows, connection, params))
             result._rows = rows
             result._close = partial(self._give_up, rows)
         return result
@@ -229,7 +256,7 @@ class Run:
         with self._keeper:
             self._state.give_up(rows)
 
-    def _pages(self, rows: Rows) -> Iterator[Page]:
+    def _pages(self, rows: Rows, connection: Connection, params: Params | BulkWork) -> Iterator[Page]:
         state, sql = self._state, self._statement.sql
         try:
             for page in rows:
@@ -240,6 +267,7 @@ class Run:
                 raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql, advice=NotApplied.advice) from None
             state.rows = None  # the result has ended, so nothing is left to discard
             _log.info("the result is incomplete after %s; not retrying, because rows were returned", error.for_log)
+            self._note_failure(error, connection, params)
             raise self.settlement.after_error(error).amended(Effect.INCOMPLETE_RESULT, statement=sql) from None
         except BaseException as error:
             if isinstance(error, GeneratorExit) or not is_from_handler(error):

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from ...errors import TransactionLost
 from ..quirks.releases import CRASHES_ON_DUMP
 from ..quirks.shrinking import SHAPE, Shape, next_unvacuumed_version
+from .retry_rule import Attempts
 from .session import Session
 
 
@@ -36,11 +37,13 @@ def _is_at_stake(session: Session) -> bool:
 def change_schema(session: Session, sql: str) -> None:
     """Run one statement: in the open transaction, or in one that is repeated once if it is lost. Raises Error."""
     is_alone = not session.transaction.in_progress
+    attempts = Attempts(session.retry_rule)
     try:
         _change(session, sql)
-    except TransactionLost:
+    except TransactionLost as error:
         if not is_alone:
             raise
+        attempts.check(error)
         _change(session, sql)
 
 

@@ -105,6 +105,7 @@ class Session:
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared = state.counters, state.declared
+        self.retry_rule, self.load = state.retry_rule, state.load
         self._process = getpid()
         self._run: Run | None = None  # the latest
         self._once: ExactlyOnce | None = None

@@ -30,6 +30,7 @@ from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..routing.reply import Result
 from .outcome import judge
+from .retry_rule import Attempts
 from .sending import Phase, Sender
 from .state import State
 from .transaction import RUN_AGAIN
@@ -43,7 +44,8 @@ _STOPPED_WAITING = "interrupted while waiting for the answer"
 class Settlement:
     """Settles the statement that `sender` sends."""
 
-    def __init__(self, state: State, sender: Sender) -> None:
+    def __init__(self, state: State, sender: Sender, attempts: Attempts) -> None:
+        self._attempts = attempts
         self._state = state
         self._once = sender.once
         self._sender = sender
@@ -176,12 +178,13 @@ class Settlement:
             raise error.converted(TransactionLost, RUN_AGAIN).amended(Effect.SETTLED_AS_NOT_APPLIED)
         if self._was_run_again:
             raise error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED_TWICE)
+        sender.phase = Phase.UNSENT
+        self._attempts.check(error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED))
         state.link.listener.notice(
             f"{cause}; {sender.statement.verb} was in doubt, and was settled: it was not applied, and is run again"
         )
         _log.info("retrying the statement: its commit token proves that it was not applied")
         self._was_run_again = True
-        sender.phase = Phase.UNSENT
         return None
 
     def _sound_leader(self) -> Connection:

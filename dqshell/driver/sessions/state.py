@@ -19,6 +19,8 @@ from ..routing.stale_reads import BEFORE_READING, QUICK
 from .counters import Counters
 from .foreign_keys import ForeignKeys
 from .large_commits import LargeCommits
+from .large_loads import Load
+from .retry_rule import RetryRule
 from .temporary import TemporaryObjects
 from .transaction import Transaction
 
@@ -59,7 +61,8 @@ class State:
         reads        the chance to confirm that they were current
 
     `declared` knows which values the server converts, and `commits` watches large commits. `unsafe`: do not check
-    whether a statement crashes the server. `look_back` is called with each new connection.
+    whether a statement crashes the server. `look_back` is called with each new connection. `retry_rule` and `load`
+    decide whether work may go on after its node has failed.
     """
 
     def __init__(self, link: Link, *, unsafe: bool, readonly: bool) -> None:
@@ -74,6 +77,8 @@ class State:
         self.counters = Counters(partial(ReplyTimeout, link), self.declared, self.temporary)
         self.reads = Reads()
         self.foreign_keys = ForeignKeys(link)
+        self.retry_rule = RetryRule(link, unsafe)
+        self.load = Load(link)
         self.rows: Rows | None = None
         self.has_written = False  # on this connection
         self.look_back: Callable[[Connection], object] | None = None
@@ -110,6 +115,7 @@ class State:
         connection = self.link.get(then, is_for_reading, losses)
         self.declared.connected(connection, is_open=not self.link.is_bare)
         self.commits.connected(connection)
+        self.load.connected()
         self.transaction.connected()
         if self.look_back is not None:
             self.look_back(connection)
@@ -168,6 +174,7 @@ class State:
         """Drop the connection, which has failed with this error."""
         node = self.link.address
         _log.info("lost the connection to %s: %s; state: %s", node, error.for_log, self.transaction.state.value)
+        self.load.lost(error)
         self.drop(f"{node}: {error.message}")
 
     def wrote(self, connection: Connection) -> None:

@@ -14,12 +14,14 @@ from typing import Any, TypeVar
 from ...driver import Value
 from ...driver.bulk.batch import MAX_PARAMS, Rejected, most_rows
 from ...driver.bulk.insert import ROWS, SIZE, Bulk
+from ...driver.sessions.large_loads import LoadStopped
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, Error, LocalProtocolError, Outcome, Partial
 from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold, quoted
 from ...wording import counted
+from .index_pages import IndexPages
 from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker
@@ -55,6 +57,7 @@ class Loading:
         self.bulk: Bulk | None = None
         # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
         self.added: Callable[[str], object] | None = None
+        self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
         # Rejected records, each with the number of rows that must be settled before it is reported.
@@ -106,21 +109,29 @@ class Loading:
 
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
+        load, index_pages = table.session.load, IndexPages(table)
         try:
-            for chunk in chunks:
-                self.stray_records.see(chunk)
-                if chunk.pack is None or chunk.pack.width != rows.width:  # it was read before a column was added
-                    self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, widen)
-                else:
-                    self.read += chunk.count
-                    self.last_line = chunk.record(chunk.count - 1)[0]
-                    self.bulk.extend(chunk.pack)
-                self.settle()
-                progress.update(chunk.size, self.read - self.skipped)
-            self._has_read_all = True
-            self.bulk.flush()
+            with load.running(source.total - source.size):
+                for chunk in chunks:
+                    if size := index_pages.size_for(chunk.count):
+                        load.add(size)
+                    self._add(chunk, rows, widen)
+                    progress.update(chunk.size, self.read - self.skipped)
+                self._has_read_all = True
+                self.bulk.flush()
         finally:
             progress.finish()
+
+    def _add(self, chunk: Chunk, rows: RowMaker, widen: Widen) -> None:
+        assert self.bulk is not None
+        self.stray_records.see(chunk)
+        if chunk.pack is None or chunk.pack.width != rows.width:  # it was read before a column was added
+            self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, widen)
+        else:
+            self.read += chunk.count
+            self.last_line = chunk.record(chunk.count - 1)[0]
+            self.bulk.extend(chunk.pack)
+        self.settle()
 
     def _add_columns(self, names: Sequence[str], rows: RowMaker) -> None:
         assert self.bulk is not None
@@ -222,6 +233,10 @@ class Loading:
                 f" Then run the import with --skip {self.done(settled + doubtful)} if those rows were imported, with "
                 f"--skip {done} if not."
             )
+        elif isinstance(error, LoadStopped) and self.resuming:
+            advice += f" To resume, run:\n  {self.resuming(done)}"
+        elif isinstance(error, LoadStopped):
+            advice += f" To resume, run the import with --skip {done}."
         elif done:
             advice = f"To resume, run the import with --skip {done}."
         if self.bulk is not None and self.bulk.stopped_at is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable
 from contextlib import suppress
 
 from ...driver import Session
@@ -29,15 +30,21 @@ _GARBAGE = 200_000  # objects before Python searches for reference cycles, which
 
 
 class Import:
-    """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume."""
+    """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
 
-    def __init__(self, session: Session, console: Console, plan: ImportPlan) -> None:
+    `resuming` writes the command that goes on with a given --skip.
+    """
+
+    def __init__(
+        self, session: Session, console: Console, plan: ImportPlan, resuming: Callable[[int], str] | None = None
+    ) -> None:
         self._session = session
         self._console = console
         self._plan = plan
         self._table = TargetTable(session, plan.table)
         reject = None if plan.stops else self._reject
         self._loading = Loading(self._table, plan.skip, reject)
+        self._loading.resuming = resuming
         self._choice = ColumnChoice(plan, self._table, self._loading, console)
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it

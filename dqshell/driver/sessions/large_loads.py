@@ -1,0 +1,150 @@
+"""Warn before a load that can end its leader, and hold it back after it may have done so (DIES_OF_READERS).
+
+Beside a long reader, or short ones that overlap, a node aborts once 33 MB are written. No client sees those readers.
+They follow the leadership, so a load that simply went on would end one voter after another.
+
+A load is work that goes on with the next leader by itself: an import, a restore, a script, `executemany`, and
+`run_transaction`. Single statements of a program or a person are never held back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from time import monotonic
+
+from ...errors import DatabaseError, NotLeader, TimedOut
+from ...system.deadline import Deadline
+from ...system.log import Logger
+from ...system.threads import ask_all
+from ...wire.messages import VOTER, ServerInfo
+from ...wording import listed
+from ..node.connection import Connection
+from ..quirks.releases import DIES_OF_READERS
+from ..routing.link import Link
+
+_log = Logger(__name__)
+
+LARGE = 16 << 20
+"""The bytes from which a load is large. Pages may stay half empty, so this much can fill 33 MB of them."""
+
+_TRICKLE = 50_000  # bytes a second that do not count; a pipe that is open for days must not become a large load
+_PAUSE = 0.25  # seconds between two looks at the voters
+_LOOK = 2.0  # seconds for a voter to answer
+
+
+class LoadStopped(TimedOut):
+    """A large load has lost its leader, and the cluster has not recovered in time."""
+
+
+class Load:
+    """What the session that has this `link` is loading. Nothing counts unless it `is_running`."""
+
+    def __init__(self, link: Link) -> None:
+        self.is_running = False
+        self._link = link
+        self._expected = 0  # bytes of the whole load, if they are known
+        self._written = 0.0  # bytes so far, without the trickle up to `_counted_at`
+        self._counted_at = 0.0
+        self._bytes_sent = 0  # by the present connection, at its last statement that was counted
+        self._has_warned = False
+        self._failed = ""  # a leader that has failed during the load, until the cluster has recovered
+        self._deadline: Deadline | None = None  # for that
+
+    @contextmanager
+    def running(self, expected: int = 0) -> Iterator[None]:
+        """Around a load of about `expected` bytes, or 0 if that is unknown. Inside another, it is a part of that."""
+        outer = self.is_running, self._expected
+        if not self.is_running:
+            connection = self._link.connection
+            self._bytes_sent = connection.bytes_sent if connection else 0
+            self._written, self._failed = 0.0, ""
+        self.is_running, self._expected = True, max(expected, self._expected)
+        try:
+            self.add(0)
+            yield
+        finally:
+            self.is_running, self._expected = outer
+
+    @property
+    def _size(self) -> float:
+        return max(self._expected, self._written)
+
+    def take_warning(self, size: float) -> str:
+        """The warning for a load of so many bytes; "" if it needs none, or the session has had it."""
+        link = self._link
+        if size <= LARGE or self._has_warned or not link.kind.may(DIES_OF_READERS):
+            return ""
+        self._has_warned = True
+        return (
+            f"a load of this size can crash the leader (dqlite {link.kind}) if other programs read {link.database} "
+            "meanwhile, in long or overlapping transactions. To be safe, stop the programs that use it"
+        )
+
+    def count(self, connection: Connection) -> None:
+        """A statement has written. Count what was sent since the last one."""
+        self.add(connection.bytes_sent - self._bytes_sent)
+        self._bytes_sent = connection.bytes_sent
+
+    def add(self, size: float) -> None:
+        """Count so many bytes, and warn if they make the load large."""
+        now = monotonic()
+        self._written = max(self._written - _TRICKLE * (now - self._counted_at), 0.0) + size
+        self._counted_at = now
+        if warning := self.take_warning(self._size):
+            self._link.listener.warning(warning)
+
+    def connected(self) -> None:
+        self._bytes_sent = 0
+
+    def lost(self, error: DatabaseError) -> None:
+        """The connection has failed. A node that has said why, as in a transfer, is alive."""
+        link = self._link
+        has_answered = error.code is not None or isinstance(error, NotLeader)
+        if self.is_running and link.address and not has_answered and link.kind.may(DIES_OF_READERS):
+            self._failed, self._deadline = link.address, None
+
+    @property
+    def must_wait(self) -> bool:
+        return self.is_running and bool(self._failed) and self._size > LARGE
+
+    def wait(self) -> None:
+        """Wait until the cluster tolerates a failure again. Raises LoadStopped after `limits.wait`, and Cancelled."""
+        link = self._link
+        cause = f"{self._failed} has failed, possibly because of this large load"
+        while missing := self._missing_voters():
+            if self._deadline is None:
+                self._deadline = Deadline(link.limits.wait)
+                _log.info("holding the load back, because %s has failed", self._failed)
+                link.listener.notice(
+                    f"{cause}; waiting up to {link.limits.wait:g} s until the cluster tolerates another failure"
+                )
+            if not self._deadline.pause(_PAUSE):
+                raise LoadStopped(
+                    f"{cause}, and the cluster would not survive another failure",
+                    advice=f"First bring {listed(missing)} back, and stop the programs that read {link.database}.",
+                )
+        self._failed = ""
+
+    def _missing_voters(self) -> list[str]:
+        """The voters that do not follow the leader; none if the cluster could lose another one all the same.
+
+        So one or two voters, which never tolerate a failure, only have to be there again.
+        """
+        named: dict[str, str] = {}
+        leader, members = None, self._link.members
+        for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, _LOOK):
+            named[address] = its_leader
+            if its_leader == address:  # the application may have given the vote to another node by now
+                leader, members = address, its_members
+        voters = [member.address for member in members if member.role == VOTER]
+        missing = [address for address in voters if named.get(address, "") != leader]
+        after_a_failure = len(voters) - len(missing) - 1
+        return [] if 2 * after_a_failure > len(voters) else missing
+
+    def _ask(self, address: str) -> tuple[str, str, list[ServerInfo]]:
+        try:
+            with self._link.network.connect(address, _LOOK) as connection:
+                return address, connection.leader().address, connection.cluster()
+        except DatabaseError:
+            return address, "", []

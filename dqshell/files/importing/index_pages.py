@@ -1,0 +1,50 @@
+"""Estimate what an import writes beside its rows: the pages of the table's indexes.
+
+Unless the file is sorted by an index, each batch changes pages all over it. So a file of a few megabytes can be a large
+load (see driver/sessions/large_loads.py).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ...driver.bulk.insert import ROWS
+from ...sqltext.schema import SchemaReader
+from .table import TargetTable, ask
+
+_FEW = 2000  # rows, which are not worth a look at the table
+_ENTRIES = 100  # in a page of an index
+_PAGE = 2048  # bytes of rows that count as much as a page
+
+
+class IndexPages:
+    """Follows the rows that go into one table."""
+
+    def __init__(self, table: TargetTable) -> None:
+        self._table = table
+        self._rows = 0  # in the table; until `_indexes` is known, only ours
+        self._indexes: int | None = None
+
+    def size_for(self, rows: int) -> float:
+        """The bytes that so many more rows add to the load. Raises Error."""
+        self._rows += rows
+        if self._indexes is None:
+            if self._rows < _FEW:
+                return 0
+            rows = self._rows
+            self._indexes = self._look()
+        # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
+        pages_for_a_row = min(self._rows / _ENTRIES / ROWS, 1.0)
+        return rows * self._indexes * pages_for_a_row * _PAGE
+
+    def _look(self) -> int:
+        """Return the number of indexes, and add the rows that the table has."""
+        session, name = self._table.session, self._table.name
+        query = partial(ask, session)
+        with session.own_reads():
+            indexes = len(SchemaReader(query).indexes(name))
+            if indexes:
+                from ...driver.cost.table_sizes import table_rows  # most imports do without it
+
+                self._rows += table_rows(query, name)
+        return indexes
