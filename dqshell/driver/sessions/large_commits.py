@@ -88,6 +88,11 @@ class LargeCommits:
         self._was_measured = False  # whether `_rows_before` includes the present transaction
         self._unanswered: tuple[str, Error] | None = None  # the node and the error of a commit that is not settled
 
+    @property
+    def pages(self) -> int:
+        """The size of the database at the last look; 0 on a server that needs none."""
+        return self._pages_before
+
     def _are_dangerous(self, members: Sequence[ServerInfo]) -> bool:
         if self._is_off or not self._link.kind.may(KEEPS_LOST_COMMITS):
             return False

@@ -28,6 +28,9 @@ _log = Logger(__name__)
 LARGE = 16 << 20
 """The bytes from which a load is large. Pages may stay half empty, so this much can fill 33 MB of them."""
 
+PAGE = 2048
+"""The bytes that a changed page counts for, by the same measure."""
+
 _TRICKLE = 50_000  # bytes a second that do not count; a pipe that is open for days must not become a large load
 _PAUSE = 0.25  # seconds between two looks at the voters
 _LOOK = 2.0  # seconds for a voter to answer
@@ -45,6 +48,7 @@ class Load:
         self._link = link
         self._expected = 0  # bytes of the whole load, if they are known
         self._written = 0.0  # bytes so far, without the trickle up to `_counted_at`
+        self._computed = 0.0  # the same for rows that the server has computed; too rough to warn of
         self._counted_at = 0.0
         self._bytes_sent = 0  # by the present connection, at its last statement that was counted
         self._has_warned = False
@@ -58,7 +62,8 @@ class Load:
         if not self.is_running:
             connection = self._link.connection
             self._bytes_sent = connection.bytes_sent if connection else 0
-            self._written, self._failed = 0.0, ""
+            self._written = self._computed = 0.0
+            self._failed = ""
         self.is_running, self._expected = True, max(expected, self._expected)
         try:
             self.add(0)
@@ -81,16 +86,19 @@ class Load:
             "meanwhile, in long or overlapping transactions. To be safe, stop the programs that use it"
         )
 
-    def count(self, connection: Connection) -> None:
-        """A statement has written. Count what was sent since the last one."""
+    def count(self, connection: Connection, sql: str, rows: int, pages: int) -> None:
+        """A statement has changed so many rows, in a database of so many pages. Count what was sent for it."""
         self.add(connection.bytes_sent - self._bytes_sent)
         self._bytes_sent = connection.bytes_sent
+        if rows > len(sql):  # so the server has computed them, and each may have a page to itself
+            self._computed += min(rows, pages) * PAGE
 
     def add(self, size: float) -> None:
         """Count so many bytes, and warn if they make the load large."""
         now = monotonic()
-        self._written = max(self._written - _TRICKLE * (now - self._counted_at), 0.0) + size
-        self._counted_at = now
+        trickle, self._counted_at = _TRICKLE * (now - self._counted_at), now
+        self._written = max(self._written - trickle, 0.0) + size
+        self._computed = max(self._computed - trickle, 0.0)
         if warning := self.take_warning(self._size):
             self._link.listener.warning(warning)
 
@@ -106,7 +114,7 @@ class Load:
 
     @property
     def must_wait(self) -> bool:
-        return self.is_running and bool(self._failed) and self._size > LARGE
+        return self.is_running and bool(self._failed) and self._size + self._computed > LARGE
 
     def wait(self) -> None:
         """Wait until the cluster tolerates a failure again. Raises LoadStopped after `limits.wait`, and Cancelled."""

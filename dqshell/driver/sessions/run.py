@@ -196,7 +196,7 @@ class Run:
         if statement.reads:
             return
         if state.load.is_running and state.link.connection is not None:
-            state.load.count(state.link.connection)
+            state.load.count(state.link.connection, statement.sql, result.rows_affected or 0, state.commits.pages)
         if not state.transaction.is_open and state.link.connection is not None:
             state.commits.finish(state.link.connection)
         if state.temporary.are_there or statement.makes_temporary:

@@ -29,7 +29,6 @@ from ..node.connection import Connection, Unsent
 from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import safe_to_send_ahead
 from ..node.exchange import Patience
-from ..quirks.many_parameters import with_values
 from ..quirks.refusals import check_statement, holds_anyway, spills
 from ..quirks.releases import COUNTS_IN_A_BYTE, HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL
 from ..routing.member_releases import check_members
@@ -153,6 +152,8 @@ class Sender:
             return ()
         if not link.kind.may(COUNTS_IN_A_BYTE):
             return ManyParams(params)
+        from ..quirks.many_parameters import with_values  # only the oldest servers need it
+
         sql = self.statement.sql
         limit = ReplyTimeout(link)
         with Unsent(connection):

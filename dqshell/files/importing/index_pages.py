@@ -9,12 +9,12 @@ from __future__ import annotations
 from functools import partial
 
 from ...driver.bulk.insert import ROWS
+from ...driver.sessions.large_loads import PAGE
 from ...sqltext.schema import SchemaReader
 from .table import TargetTable, ask
 
 _FEW = 2000  # rows, which are not worth a look at the table
-_ENTRIES = 100  # in a page of an index
-_PAGE = 2048  # bytes of rows that count as much as a page
+_ENTRIES = 60  # in a page of an index; with UUIDs as keys, 110,000 rows have ended a leader
 
 
 class IndexPages:
@@ -35,7 +35,7 @@ class IndexPages:
             self._indexes = self._look()
         # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
         pages_for_a_row = min(self._rows / _ENTRIES / ROWS, 1.0)
-        return rows * self._indexes * pages_for_a_row * _PAGE
+        return rows * self._indexes * pages_for_a_row * PAGE
 
     def _look(self) -> int:
         """Return the number of indexes, and add the rows that the table has."""

@@ -95,6 +95,14 @@ def test_a_script_stops_where_it_can_be_resumed(sim, on_sim):
     assert sim.rows == [text for (text,) in ROWS]
 
 
+@pytest.mark.parametrize(("rows", "code"), [(ROWS, 124), ([(number,) for number in range(300)], 0)])
+def test_a_script_of_updates_is_as_large_as_what_they_may_change(sim, on_sim, rows, code):
+    sim.sqlite.executemany("INSERT INTO t VALUES (?)", rows)
+    lose_leader(sim, at="'y'")
+    done = on_sim("db", "--yes", "--exactly-once", "UPDATE t SET a = a || 'x'; UPDATE t SET a = a || 'y'")
+    assert done.code == code, done
+
+
 @pytest.mark.parametrize(("key", "is_large"), [("", False), ("UNIQUE", True)])
 def test_the_pages_of_a_large_index_count(sim, on_sim, key, is_large):
     sim.sqlite.execute(f"CREATE TABLE old (n {key})")
