@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 TABLE = "aftermath"  # the check's own, which stays in the database
+STOPPED = "stopped"  # the last words of a node that has ended in an orderly way
 PAGES = 10_000
 _PAGES_AT_ONCE = 500
 _SNAPSHOT_AFTER = 128  # changes; as many stay in the log
@@ -218,8 +219,8 @@ def leader(cluster: Sandbox, among: Sequence[SandboxNode] = ()) -> SandboxNode:
     raise Damage(f"no node has led for {_PATIENCE:g} s")
 
 
-def leads(cluster: Sandbox, node: SandboxNode) -> bool:
-    with suppress(OSError), Client(cluster, node.address, timeout=2.0) as client:
+def leads(cluster: Sandbox, node: SandboxNode, timeout: float = 2.0) -> bool:
+    with suppress(OSError), Client(cluster, node.address, timeout=timeout) as client:
         return client.leader() == node.address
     return False
 
@@ -251,7 +252,11 @@ def demand_alive(cluster: Sandbox) -> None:
     """Raise Damage if a node has ended, unless it was stopped in an orderly way."""
     running = processes.find(cluster.directory)
     for node in cluster.nodes:
-        if node.home not in running:
-            said = node.log.read_text(errors="replace").rpartition("ready\n")[2].strip().splitlines()
-            if said[-1:] != ["stopped"]:
-                raise Damage(f"{node.address} has ended: {said[-1] if said else 'its log gives no reason'}")
+        if node.home not in running and last_words(node) != STOPPED:
+            raise Damage(f"{node.address} has ended: {last_words(node)}")
+
+
+def last_words(node: SandboxNode) -> str:
+    """The last line that a node has logged since its start."""
+    said = node.log.read_text(errors="replace").rpartition("ready\n")[2].strip().splitlines()
+    return said[-1] if said else "its log gives no reason"

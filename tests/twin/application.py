@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from itertools import count
 from typing import TYPE_CHECKING
 
@@ -46,6 +46,7 @@ class Application:
         self._pages = pages
         self._numbers = count(1)
         self._confirmed: set[int] = set()
+        self.loaded: dict[str, int] = {}  # tables whose load was confirmed, and their numbers of rows
         self.install()
 
     def install(self) -> None:
@@ -60,20 +61,29 @@ class Application:
 
     @contextmanager
     def writing(self) -> Iterator[None]:
-        check.on_leader(self._cluster, DATABASE, self._write, "write before the scene")
-        with in_background(self._keep_writing):
+        check.on_leader(self._cluster, DATABASE, self.write, "write before the scene")
+        with self.repeating(self.write, timeout=20.0):
             yield
 
-    def _keep_writing(self, ended: threading.Event) -> None:
-        while not ended.wait(_PAUSE):
-            for node in self._cluster.nodes:
-                if not check.leads(self._cluster, node):
-                    continue
-                with suppress(Failure, OSError), Client(self._cluster, node.address, DATABASE) as client:
-                    while not ended.wait(_PAUSE):
-                        self._write(client)
+    def repeating(
+        self, step: Callable[[Client], object], *, pause: float = _PAUSE, timeout: float = 2.0, reconnects: bool = False
+    ) -> AbstractContextManager[None]:
+        """Repeat a step during a block, on whichever node leads. `reconnects`: each time on a new connection."""
 
-    def _write(self, client: Client) -> None:
+        def repeat(ended: threading.Event) -> None:
+            while not ended.wait(_PAUSE):
+                for node in self._cluster.nodes:
+                    if not check.leads(self._cluster, node, timeout=0.5):
+                        continue
+                    with suppress(Failure, OSError), Client(self._cluster, node.address, DATABASE, timeout) as client:
+                        while not ended.wait(pause):
+                            step(client)
+                            if reconnects:
+                                break
+
+        return in_background(repeat)
+
+    def write(self, client: Client) -> None:
         number = next(self._numbers)
         try:
             client.execute(f"INSERT INTO events VALUES ({number}, 'written')")
@@ -99,6 +109,14 @@ class Application:
         except SandboxError as error:
             raise check.Damage(error.message) from error
         check.compare_voters(cluster, DATABASE)
-        rows = check.on_leader(cluster, DATABASE, lambda client: client.query("SELECT id FROM events"), "read")
+        check.on_leader(cluster, DATABASE, self.check_confirmed, "read")
+
+    def check_confirmed(self, client: Client) -> None:
+        """Raise Damage unless the leader has all that was confirmed."""
+        for table, expected in self.loaded.items():
+            [(found,)] = client.query(f"SELECT count(*) FROM {table}")
+            if found != expected:
+                raise check.Damage(f"{expected} rows were loaded, but {table} has {found}")
+        rows = client.query("SELECT id FROM events")
         if lost := self._confirmed - {number for (number,) in rows}:
             raise check.Damage(f"{len(lost)} of {len(self._confirmed)} confirmed writes are lost")

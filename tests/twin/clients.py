@@ -21,6 +21,7 @@ from tests.aftermath.client import BUSY, Client, Failure
 from tests.aftermath.run import advised_nodes
 
 from .application import DATABASE, Application
+from .harm import counting_losses
 from .releases import mixed_cluster
 from .scene import Dqshell, Scene
 
@@ -71,7 +72,7 @@ def scene(seed: int, release: str = "forky") -> Scene:
 
 
 def play(release: str, pages: int, clients: list[list[Job]], dqshell: Dqshell | None) -> None:
-    with mixed_cluster(release, release, release, latency_ms=_LATENCY_MS) as cluster:
+    with mixed_cluster(release, release, release, latency_ms=_LATENCY_MS) as cluster, counting_losses(cluster):
         application = Application(cluster, pages)
         do = partial(_by_hand, cluster)
         if dqshell:

@@ -14,6 +14,7 @@ from tests.aftermath import check
 from tests.aftermath.client import DUMP, Client, Failure
 
 from .application import DATABASE, Application, in_background
+from .harm import counting_losses
 from .releases import mixed_cluster
 from .scene import Dqshell, Scene
 
@@ -50,7 +51,7 @@ def add_bulk(client: Client, megabytes: int) -> None:
 
 
 def _play(release: str, megabytes: int, line: str, dqshell: Dqshell | None) -> None:
-    with mixed_cluster(release, release, release, latency_ms=_LATENCY_MS) as cluster:
+    with mixed_cluster(release, release, release, latency_ms=_LATENCY_MS) as cluster, counting_losses(cluster):
         application = Application(cluster, _PAGES)
         check.on_leader(cluster, DATABASE, partial(add_bulk, megabytes=megabytes), "fill the database")
         with application.writing(), in_background(partial(_write_fast, cluster)):

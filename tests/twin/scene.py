@@ -1,4 +1,4 @@
-"""Play a scene with dqshell, and its twin by hand. Whatever the twin survives, dqshell must survive.
+"""Play a scene with dqshell, and its twin by hand. dqshell must do no more harm than the twin.
 
 A scene is a function that makes a cluster, does some work on it, and raises Damage if the cluster or its application is
 not sound afterwards. It gets a Dqshell for the work, or None if the work is to be done by hand.
@@ -6,9 +6,11 @@ not sound afterwards. It gets a Dqshell for the work, or None if the work is to 
 
 from __future__ import annotations
 
+import copy
 import shlex
 import subprocess
 import sys
+import threading
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,10 +21,12 @@ from dqshell.errors import SandboxError
 from tests.aftermath.check import Damage, place_in_memory
 from tests.cli.program import ROOT, surroundings
 
+from .harm import Harm, Harmed
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
-SOUND, BOTH_FAIL, WORSE, MISBEHAVED = "sound", "fails by hand, too", "WORSE THAN BY HAND", "MISBEHAVED"
+SOUND, BOTH_FAIL, WORSE, MISBEHAVED = "sound", "as harmful by hand", "WORSE THAN BY HAND", "MISBEHAVED"
 _LIMIT = 180.0  # seconds for a command, or for each node of a rolling restart
 
 
@@ -54,13 +58,30 @@ class Dqshell:
         """Go on with a new home directory, as on another machine."""
         self.variables["HOME"] = mkdtemp(dir=self._top)
 
+    def elsewhere(self) -> Dqshell:
+        """The dqshell of another user, who adds to the same transcript and faults."""
+        other = copy.copy(self)
+        other.variables = dict(self.variables)
+        other.forget()
+        return other
+
+    @property
+    def home(self) -> Path:
+        """It is also the working directory."""
+        return Path(self.variables["HOME"])
+
     def run(self, line: str, codes: Collection[int] = (0,), reboot: Callable[[str], None] | None = None) -> Said:
         """Run a command. With `reboot`, it gets an --exec that has this function called with the node's address."""
         return self.python(["-m", "dqshell", *shlex.split(line)], codes, reboot)
 
-    def python(self, words: Sequence[str], codes: Collection[int], reboot: Callable[[str], None] | None = None) -> Said:
-        """Run a program that can import dqshell."""
-        home = Path(self.variables["HOME"])
+    def python(
+        self,
+        words: Sequence[str],
+        codes: Collection[int],
+        reboot: Callable[[str], None] | None = None,
+        gives_up: threading.Event | None = None,
+    ) -> Said:
+        """Run a program that can import dqshell. It is killed when `gives_up` is set."""
         if reboot:
             words = [*words, "--exec", 'echo "$NODE" >node && mv node reboot']
         with TemporaryFile(dir=self._top) as messages:
@@ -70,11 +91,11 @@ class Dqshell:
                 stdout=messages if self.keeps_results else subprocess.DEVNULL,
                 stderr=messages,
                 env=self.variables,
-                cwd=home,
+                cwd=self.home,
                 start_new_session=True,
             )
             try:
-                _attend(process, home / "reboot", reboot)
+                _attend(process, self.home / "reboot", reboot, gives_up or threading.Event())
             finally:
                 process.kill()
                 process.wait()
@@ -87,10 +108,12 @@ class Dqshell:
         return said
 
 
-def _attend(process: subprocess.Popen[bytes], request: Path, reboot: Callable[[str], None] | None) -> None:
+def _attend(
+    process: subprocess.Popen[bytes], request: Path, reboot: Callable[[str], None] | None, gives_up: threading.Event
+) -> None:
     """Wait until a process has ended or its time is over, and reboot the machines that it asks for."""
     deadline = time.monotonic() + _LIMIT
-    while process.poll() is None and time.monotonic() < deadline:
+    while process.poll() is None and time.monotonic() < deadline and not gives_up.is_set():
         if reboot and request.exists():
             address = request.read_text().strip()
             request.unlink()
@@ -106,47 +129,54 @@ class Scene:
     name: str
     play: Callable[[Dqshell | None], None]
     twins: int = 1
+    release: str = ""  # its row in the table of lost voters, if it has one
+    expects_harm: bool = False  # its exit codes allow for lost nodes, so that harm excuses no fault
 
 
 @dataclass
 class Report:
-    """What came of a scene. `damage` and each try `by_hand` is an empty text if all was sound."""
+    """What came of a scene."""
 
     name: str
-    damage: str
+    harm: Harm
     faults: list[str]
     transcript: list[str]
-    by_hand: list[str] = field(default_factory=list)
+    by_hand: list[Harm] = field(default_factory=list)
+    expects_harm: bool = False
 
     @property
     def verdict(self) -> str:
-        if self.damage:
-            return BOTH_FAIL if any(self.by_hand) else WORSE
-        return MISBEHAVED if self.faults else SOUND
+        if self.harm and all(self.harm.exceeds(other) for other in self.by_hand):
+            return WORSE
+        if self.faults and (self.expects_harm or not self.harm):
+            return MISBEHAVED
+        return BOTH_FAIL if self.harm else SOUND
 
     def __str__(self) -> str:
-        lines = [f"{self.name}: {self.verdict}", f"with dqshell: {self.damage or SOUND}"]
-        lines += [f"by hand: {damage or SOUND}" for damage in self.by_hand]
+        lines = [f"{self.name}: {self.verdict}", f"with dqshell: {self.harm}"]
+        lines += [f"by hand: {harm}" for harm in self.by_hand]
         lines += [f"unexpected: {fault}" for fault in self.faults]
         lines += [f"| {line[:300]}" for line in self.transcript]
         return "\n    ".join(lines)
 
 
 def judge(scene: Scene, source: Path = ROOT, *, both: bool = False) -> Report:
-    """Play a scene with the dqshell in `source`. The twin is played if that does damage, or if `both` says so."""
+    """Play a scene with the dqshell in `source`. The twin is played if that does harm, or if `both` says so."""
     with TemporaryDirectory(prefix="dqshell-twin-", dir=place_in_memory()) as top:
         dqshell = Dqshell(source, Path(top))
-        report = Report(scene.name, _damage(scene, dqshell), dqshell.faults, dqshell.transcript)
+        report = Report(scene.name, _harm(scene, dqshell), dqshell.faults, dqshell.transcript, [], scene.expects_harm)
     if both:
-        report.by_hand.append(_damage(scene, None))
+        report.by_hand.append(_harm(scene, None))
     while report.verdict == WORSE and len(report.by_hand) < scene.twins:
-        report.by_hand.append(_damage(scene, None))
+        report.by_hand.append(_harm(scene, None))
     return report
 
 
-def _damage(scene: Scene, dqshell: Dqshell | None) -> str:
+def _harm(scene: Scene, dqshell: Dqshell | None) -> Harm:
     try:
         scene.play(dqshell)
+    except Harmed as error:
+        return error.harm
     except (Damage, SandboxError) as error:  # the latter for a node that does not stop or start
-        return str(error)
-    return ""
+        return Harm(str(error), is_damaged=True)
+    return Harm()

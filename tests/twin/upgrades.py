@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from .acts import ACTS, WITHOUT_WRITER, Site
 from .application import DATABASE, Application
+from .harm import counting_losses
 from .releases import install, mixed_cluster, upgrade
 from .scene import Dqshell, Scene
 
@@ -41,7 +42,8 @@ def _play(
     old: str, new: str, stage: str, acts: Sequence[Act], dqshell: Dqshell | None, *, keeps_home: bool = False
 ) -> None:
     """`keeps_home`: dqshell has known the cluster since before the upgrade. Otherwise each act has a new home."""
-    with mixed_cluster(*[old] * len(stage), spares=stage.count("s")) as cluster:
+    spares = stage.count("s")
+    with mixed_cluster(*[old] * len(stage), spares=spares) as cluster, counting_losses(cluster, spares):
         application = Application(cluster, _PAGES)
         if dqshell:
             dqshell.variables["DQSHELL_SERVERS"] = ",".join(cluster.addresses)
