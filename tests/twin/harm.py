@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from dqshell.errors import SandboxError
 from tests.aftermath import check
-from tests.aftermath.client import Client, Failure
+from tests.aftermath.client import BUSY, Client, Failure
 
 from .application import DATABASE
 
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 _SILENCE = 3.0  # seconds without an answer, or without the write lock. That is twice the election timeout
 _ELECTIONS = 20.0  # seconds
+_PAUSE = 0.1  # seconds
 
 
 @dataclass(frozen=True)
@@ -129,19 +130,18 @@ def _kill(cluster: Sandbox, nodes: Sequence[SandboxNode]) -> None:
 
 
 def _accepts_writes(cluster: Sandbox, nodes: Sequence[SandboxNode]) -> bool:
-    """An election gets more time than a leader that refuses the write."""
+    """An election or a slow commit gets more time than a write lock, which no client can still need."""
     deadline = time.monotonic() + _ELECTIONS
-    while time.monotonic() < deadline:
-        for node in nodes:
-            led_since = time.monotonic()
-            while check.leads(cluster, node):
-                if time.monotonic() - led_since > _SILENCE:
-                    return False
-                with suppress(Failure, OSError), Client(cluster, node.address, DATABASE, _SILENCE) as client:
+    refusals = 0
+    while time.monotonic() < deadline and refusals * _PAUSE < _SILENCE:
+        for node in filter(partial(check.leads, cluster), nodes):
+            try:
+                with Client(cluster, node.address, DATABASE, _SILENCE) as client:
                     client.execute("REPLACE INTO events VALUES (0, random())")
-                    return True
-                time.sleep(0.1)
-        time.sleep(0.1)
+                return True
+            except (Failure, OSError) as error:
+                refusals += isinstance(error, Failure) and error.code == BUSY
+        time.sleep(_PAUSE)
     return False
 
 
@@ -154,4 +154,4 @@ def _check_rows(cluster: Sandbox, application: Application) -> None:
         except (Failure, OSError) as error:
             if time.monotonic() > deadline:
                 raise check.Damage(f"cannot read: {error}") from error
-        time.sleep(0.1)
+        time.sleep(_PAUSE)

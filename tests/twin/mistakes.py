@@ -76,7 +76,7 @@ _RUNAWAYS = [
     "SELECT count(*) AS total FROM (WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s) SELECT i FROM s)",
 ]
 _QUERY, _VIEW, _WRITE = "{}", "SELECT * FROM report", "INSERT INTO numbers {}"
-_SCRIPT = "SELECT n FROM stock WHERE id = 1;\n" * 3 + "{};\n" + "SELECT n FROM stock WHERE id = 2;\n" * 3
+_SCRIPT = "SELECT n FROM stock WHERE id = 1; " * 3 + "{}; " + "SELECT n FROM stock WHERE id = 2; " * 3
 _PROGRAM = f"""
 import os, sys
 from dqshell import driver, errors
@@ -152,6 +152,7 @@ def load(words: Sequence[str], stage: Stage) -> None:
 
     if stage.dqshell:
         (_make_backup if restores else _make_csv)(stage.dqshell.home)
+    # A restore replaces what others have written.
     writer = nullcontext() if restores else stage.application.repeating(stage.application.write)
     loader = partial(with_dqshell, stage.dqshell) if stage.dqshell else partial(_load_by_hand, stage)
     before = segments()
@@ -185,6 +186,7 @@ def _load_by_hand(stage: Stage, _: threading.Event) -> None:
                         client.execute(f"{_numbers(_ROWS_AT_ONCE)} REPLACE INTO bulk {rows}")
                         done += _ROWS_AT_ONCE
                         deadline = time.monotonic() + _PATIENCE
+                        time.sleep(0.05)  # as if the rows were sent; else it ends before the others have begun
             except (Failure, OSError) as error:
                 if isinstance(error, OSError) and node not in stage.administrator.stopped:
                     time.sleep(0.2)  # a process that ends closes its sockets one by one
@@ -206,6 +208,8 @@ def _overlapping(stage: Stage, sql: str, lengths: Sequence[float]) -> ExitStack:
     """A connection for each length, in seconds, runs one transaction after the other."""
 
     def transact(seconds: float, client: Client) -> None:
+        if sql == _CHANGE:
+            stage.application.write(client)  # so a new leader commits while the former one still has a transaction
         _begin(client, sql)
         time.sleep(seconds)
         client.execute("COMMIT")
@@ -265,7 +269,7 @@ KINDS: dict[str, Callable[[Stage], None]] = {
     "runaway-export": partial(runaway, [*_DQSHELL, "export", DATABASE, "--query", "{}"]),
     "runaway-library": partial(runaway, ["-c", _PROGRAM, "execute", "{}"]),
     "runaway-run-transaction": partial(runaway, ["-c", _PROGRAM, "run_transaction", "{}"], begins=True),
-    "runaway-exactly-once": partial(runaway, [*_SQL, "--exactly-once", "{}"], statement=_WRITE),
+    "runaway-exactly-once": partial(runaway, [*_SQL, "--exactly-once", "--yes", "{}"], statement=_WRITE),
     "runaway-transaction": partial(runaway, [*_SQL, "--transaction", "{}"], statement=_WRITE, begins=True),
     "load-restore": partial(load, ["restore", "--force", "--yes", _BACKUP, DATABASE]),
     "load-import": partial(load, ["import", DATABASE, _CSV, "--table", "bulk"]),

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import pytest
 
+from tests.aftermath import check
 from tests.aftermath.check import Damage
 from tests.aftermath.client import Client
 
-from . import campaign
-from .application import Application
+from . import campaign, mistakes
+from .application import DATABASE, Application
+from .harm import Harm, Harmed, counting_losses, measure
 from .releases import mixed_cluster
-from .scene import BOTH_FAIL, MISBEHAVED, SOUND, WORSE, Dqshell, Scene
+from .scene import BOTH_FAIL, MISBEHAVED, SOUND, WORSE, Dqshell, Report, Scene
 
 
 @pytest.mark.slow
@@ -44,3 +46,59 @@ def test_the_verdict_of_a_campaign(line: str, harmful: list[str], verdict: str, 
     monkeypatch.setattr(campaign.lxd, "scenes", lambda: [Scene("example", play)])
     assert campaign.main(["exam*"]) == code
     assert f"example: {verdict}" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("harm", "by_hand", "verdict"),
+    [
+        (Harm(lost_voters=1), [Harm(lost_voters=1)], BOTH_FAIL),
+        (Harm(lost_voters=1), [Harm(), Harm(lost_voters=2)], BOTH_FAIL),
+        (Harm(lost_voters=2), [Harm(lost_voters=1), Harm(lost_voters=1)], WORSE),
+        (Harm(lost_voters=1, refuses_writes=True), [Harm(lost_voters=1)], WORSE),
+        (Harm(is_damaged=True), [Harm(lost_voters=2, refuses_writes=True)], WORSE),
+        (Harm(lost_voters=1), [Harm(is_damaged=True)], WORSE),
+        (Harm(), [Harm(lost_voters=1)], SOUND),
+    ],
+)
+def test_harm_by_hand_excuses_no_greater_harm(harm: Harm, by_hand: list[Harm], verdict: str) -> None:
+    assert Report("example", harm, [], [], by_hand).verdict == verdict
+
+
+def test_expected_harm_excuses_no_wrong_exit_code() -> None:
+    harm = Harm(lost_voters=1)
+    assert Report("example", harm, ["exit code 0"], [], [harm], expects_harm=True).verdict == MISBEHAVED
+
+
+def test_a_campaign_counts_the_lost_voters_of_each_release(monkeypatch, capsys) -> None:
+    def play(release: str, kind: str, maintenance: str, seed: int, dqshell: Dqshell | None, **_: bool) -> None:
+        if release == "env A=b":
+            raise Harmed(Harm(lost_voters=2 if dqshell and seed else 1))
+
+    monkeypatch.setattr(mistakes, "_play", play)
+    assert campaign.main(["mistakes/*", "--runs", "3", "--on", "1.10=env A=b", "--on", "forky"]) == 1
+    rows = [line.replace(" / ", "/").split() for line in capsys.readouterr().out.splitlines()[-2:]]
+    assert rows == [["1.10", "3", "0/1/2/0", "0/3/0/0", "2"], ["forky", "3", "3/0/0/0", "0/0/0/0", "0"]]
+
+
+@pytest.mark.slow
+@pytest.mark.mixed
+def test_a_silent_voter_and_a_missing_write_count_but_a_drained_voter_does_not() -> None:
+    with mixed_cluster("forky", "forky", "forky") as cluster:
+        application = Application(cluster, 1)
+        check.on_leader(cluster, DATABASE, application.write, "write")
+        check.on_leader(cluster, DATABASE, lambda client: client.execute("DELETE FROM events"), "delete")
+        cluster.pause(2)
+        cluster.kill(3)
+        harm = measure(cluster, application, excused=cluster.nodes[2])
+    assert (harm.lost_voters, harm.refuses_writes, harm.is_damaged) == (1, True, True)
+    assert "1 of 1 confirmed" in harm.text
+
+
+@pytest.mark.mixed
+def test_a_voter_that_was_stopped_in_an_orderly_way_is_not_lost() -> None:
+    with mixed_cluster("forky", "forky", "forky") as cluster:
+        cluster.stop(2)
+        cluster.kill(3)
+        with pytest.raises(Harmed) as raised, counting_losses(cluster):
+            check.demand_alive(cluster)
+    assert raised.value.harm.lost_voters == 1
