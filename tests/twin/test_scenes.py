@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
 
 from . import clients
 from .campaign import all_scenes
+from .harm import Harm
 from .scene import SOUND, Scene, judge
 
 pytestmark = pytest.mark.mixed
@@ -25,3 +27,16 @@ def test_three_clients_make_large_commits_at_once() -> None:
     jobs = [[clients.Job("update", uses_library)] * 2 for uses_library in (False, False, True)]
     report = judge(Scene("large commits", partial(clients.play, "forky", 5000, jobs)))
     assert report.verdict == SOUND, str(report)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "lost_by_hand"),
+    [("trixie/runaway-script/none", 1), ("forky/runaway-argument/drain-leader", 0), ("forky/load-restore/none", 1)],
+)
+def test_a_mistake_costs_no_more_voters_than_by_hand(name: str, lost_by_hand: int) -> None:
+    """The twin is not played, because its result is known."""
+    scene = next(scene for scene in all_scenes().values() if scene.name.startswith(f"mistakes/{name}/"))
+    report = judge(replace(scene, twins=0))
+    assert not report.harm.exceeds(Harm(lost_voters=lost_by_hand)), str(report)
+    assert not report.faults, str(report)
