@@ -143,7 +143,7 @@ def load(words: Sequence[str], stage: Stage) -> None:
     restores = _BACKUP in words
 
     def with_dqshell(dqshell: Dqshell, _: threading.Event) -> None:
-        if dqshell.python([*_DQSHELL, *words], (0, 3, 4, 5, 124)).code == 0:
+        if dqshell.python([*_DQSHELL, *words], (0, 3, 4, 5, 7, 124)).code == 0:
             stage.application.loaded["bulk"] = _ROWS
 
     def segments() -> int:
@@ -204,31 +204,35 @@ def _begin(client: Client, sql: str) -> None:
     (client.query if sql == _READ else client.execute)(sql)
 
 
-def _overlapping(stage: Stage, sql: str, lengths: Sequence[float]) -> ExitStack:
-    """A connection for each length, in seconds, runs one transaction after the other."""
-
-    def transact(seconds: float, client: Client) -> None:
-        if sql == _CHANGE:
-            stage.application.write(client)  # so a new leader commits while the former one still has a transaction
-        _begin(client, sql)
-        time.sleep(seconds)
-        client.execute("COMMIT")
-
-    stack = ExitStack()
-    for seconds in lengths:
-        stack.enter_context(stage.application.repeating(partial(transact, seconds), pause=0))
-    return stack
-
-
 def _overlapping_reads(stage: Stage) -> ExitStack:
     """Together they act as one long reader. It takes a new connection to end the node, so there are such, too."""
-    stack = _overlapping(stage, _READ, [stage.chance.uniform(0.1, 0.3) for _ in range(3)])
+    gap = threading.Lock()  # a busy node would bring the readers into step, and make a checkpoint in their common gap
+
+    def read(seconds: float, client: Client) -> None:
+        with gap:
+            with suppress(Failure):  # a new connection has no transaction yet
+                client.execute("COMMIT")
+            _begin(client, _READ)
+        time.sleep(seconds)
+
+    stack = ExitStack()
+    for _ in range(3):
+        stack.enter_context(stage.application.repeating(partial(read, stage.chance.uniform(0.05, 0.25))))
     stack.enter_context(stage.application.repeating(lambda client: client.query(_READ), reconnects=True))
     return stack
 
 
 def _overlapping_writes(stage: Stage) -> ExitStack:
-    return _overlapping(stage, _CHANGE, [stage.chance.uniform(0.5, 1.5) for _ in range(2)])
+    def write(seconds: float, client: Client) -> None:
+        stage.application.write(client)  # so a new leader commits while the former one still has a transaction
+        _begin(client, _CHANGE)
+        time.sleep(seconds)
+        client.execute("COMMIT")
+
+    stack = ExitStack()
+    for _ in range(2):
+        stack.enter_context(stage.application.repeating(partial(write, stage.chance.uniform(0.5, 1.5)), pause=0))
+    return stack
 
 
 def _long(sql: str, stage: Stage) -> ExitStack:
