@@ -261,7 +261,7 @@ ONLY_IN_FILE = ("startup",)
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.
 SHELL = _table(
     Key("mode", TEXT, "the format of results on a terminal, as with -f"),
-    Key("confirm", FLAG, "ask before a statement that destroys data", True),
+    Key("confirm", FLAG, "ask before a statement that destroys data, or may run for long", True),
     Key("pager", TEXT, "the program that shows long results, instead of $PAGER; empty for none"),
     Key("keys", choice("emacs", "vi"), "the key bindings, like those of emacs or of vi", "emacs"),
     Key("theme", TEXT, "the colours of the input: the name of a Pygments style", "default"),
@@ -274,4 +274,5 @@ SHELL = _table(
         "of the transaction, and is added if you leave it out",
     ),
     Key("startup", COMMANDS, "statements and dot-commands to run once, when the prompt opens (only in the file)"),
+    Key("confirm_long", FLAG, "ask before a statement that may run for long, unless confirm is off", True),
 )

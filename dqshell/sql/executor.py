@@ -72,6 +72,7 @@ class Executor:
         self._parameters: Parameters | None = None
         self._pipeline = Pipeline()
         self._was_quick = False  # whether the last answer came within _QUICK
+        self._watched = ""  # the statement that `.watch` repeats, once its first round was allowed
         self._batches: Batches | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
             from .one_transaction import OneTransaction
@@ -108,6 +109,8 @@ class Executor:
             params = self._stored_values(sql) if sent is None else ()
         if self.options.plans:
             self._show_plan(statement, params)
+        if is_typed and self._console.environment.interactive:
+            self._ask_if_long(statement, params)
 
         done = RecentStatement(statement, self._console.clock)
         try:
@@ -146,6 +149,14 @@ class Executor:
 
             ask_about(statement, self.session, self._console)
         return True
+
+    def _ask_if_long(self, statement: Statement, params: Sequence[Value]) -> None:
+        from .long_statements import ask_if_long
+
+        is_watching = self._console.is_watching
+        if not (is_watching and statement.sql == self._watched):
+            ask_if_long(statement, params, self.session, self._console)
+        self._watched = statement.sql if is_watching else ""
 
     def _stored_values(self, sql: str) -> Sequence[Value]:
         if self._parameters or parameter_names(sql):

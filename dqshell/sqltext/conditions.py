@@ -6,10 +6,11 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from .tree import GROUP, Node, leaves, word_at, written
+from .tree import GROUP, Node, word_at, written
 
 _OPERATORS = frozenset("= < > ! IS NOT IN BETWEEN LIKE GLOB".split())
-_IN_CONSTANTS = frozenset("+ - * / , AND ESCAPE NULL TRUE FALSE".split())
+_SYNTAX = _OPERATORS | set("+ - * / % | , . AND OR ESCAPE NULL TRUE FALSE CURRENT_DATE CURRENT_TIMESTAMP".split())
+_CHEAP_FUNCTIONS = frozenset("COALESCE DATE DATETIME IFNULL INSTR LENGTH LOWER STRFTIME SUBSTR TRIM UPPER".split())
 
 
 class ColumnName(NamedTuple):
@@ -20,37 +21,36 @@ class ColumnName(NamedTuple):
 
 
 class Condition(NamedTuple):
-    """One of the conditions that AND connects. If it does not begin with a column and an operator, all is empty.
+    """One of the conditions that AND connects.
 
-    operator  in capitals and without blanks, such as "<=" or "NOTIN"
-    other     the column on the right side, if nothing else stands there
-    test      the SQL after the column, if that has only literal values, such as "IN (1, 2)"
+    column, operator  what it begins with, if it has that form; the operator in capitals, such as "<=" or "NOTIN"
+    other             the column after the operator, if nothing else stands there
+    columns           all that it reads; None stands for a subquery, or a function that may be costly
+    sql               its text without the names of tables
     """
 
     column: ColumnName | None = None
     operator: str = ""
     other: ColumnName | None = None
-    test: str = ""
+    columns: tuple[ColumnName | None, ...] = ()
+    sql: str = ""
 
 
 def column_name(nodes: Sequence[Node]) -> ColumnName | None:
     """The column that an expression consists of, or None."""
-    if len(nodes) == 3 and nodes[1].text == ".":
-        return ColumnName(nodes[0].name, nodes[2].name)
-    if len(nodes) == 1 and nodes[0].text != GROUP and not _is_constant(nodes):
-        return ColumnName("", nodes[0].name)
-    return None
+    is_name = (len(nodes) == 1 and nodes[0].text != GROUP) or (len(nodes) == 3 and nodes[1].text == ".")
+    return next(_columns(nodes), None) if is_name else None
 
 
 def conditions(clause: Sequence[Node]) -> Iterator[Condition]:
-    if any(node.word in ("OR", "CASE") for node in clause):
-        yield Condition()
-        return
-    for part in _between_ands(clause):
+    """The conditions of a clause, except those that are constant."""
+    is_one = any(node.word in ("OR", "CASE") for node in clause)
+    for part in [clause] if is_one else _between_ands(clause):
         if len(part) == 1 and part[0].inside and not part[0].is_subquery:
             yield from conditions(part[0].inside)
-        elif not _is_constant(part):
-            yield _condition(part)
+        elif columns := tuple(_columns(part)):
+            condition = Condition() if is_one else _comparison(part)
+            yield condition._replace(columns=columns, sql=written(_without_tables(part)))
 
 
 def _between_ands(clause: Sequence[Node]) -> Iterator[list[Node]]:
@@ -67,15 +67,34 @@ def _between_ands(clause: Sequence[Node]) -> Iterator[list[Node]]:
     yield part
 
 
-def _condition(nodes: Sequence[Node]) -> Condition:
+def _comparison(nodes: Sequence[Node]) -> Condition:
     length = 3 if word_at(nodes, 1) == "." else 1
     column, rest = column_name(nodes[:length]), nodes[length:]
     operator = list(takewhile(_OPERATORS.__contains__, (node.word for node in rest)))
     if column is None or not operator:
         return Condition()
-    right = rest[len(operator) :]
-    return Condition(column, "".join(operator), column_name(right), written(rest) if _is_constant(right) else "")
+    return Condition(column, "".join(operator), column_name(rest[len(operator) :]))
 
 
-def _is_constant(nodes: Sequence[Node]) -> bool:
-    return all(node.text[0] in "'0123456789=" or node.word in _IN_CONSTANTS for node in leaves(nodes))
+def _columns(nodes: Sequence[Node]) -> Iterator[ColumnName | None]:
+    """A keyword that is not known here passes for a column, which no table has."""
+    for place, node in enumerate(nodes):
+        after = word_at(nodes, place + 1)
+        if node.is_subquery:
+            yield None
+        elif node.text == GROUP:
+            yield from _columns(node.inside)
+        elif node.word in _SYNTAX or node.text[0] in "'.0123456789" or after == ".":
+            continue
+        elif after != GROUP:
+            yield ColumnName(nodes[place - 2].name if word_at(nodes, place - 1) == "." else "", node.name)
+        elif node.word not in _CHEAP_FUNCTIONS:
+            yield None
+
+
+def _without_tables(nodes: Sequence[Node]) -> list[Node]:
+    return [
+        Node(node.text, node.is_apart or word_at(nodes, place - 1) == ".", _without_tables(node.inside))
+        for place, node in enumerate(nodes)
+        if "." not in (node.text, word_at(nodes, place + 1))
+    ]

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from itertools import dropwhile
+
 from .statement import Statement
-from .tree import Node, leaves, read_tree, split, word_at, written
+from .tree import Node, items, leaves, read_tree, split, word_at, written
 
 
 def reading_part(statement: Statement) -> str:
@@ -30,6 +32,14 @@ def reading_part(statement: Statement) -> str:
     return rows
 
 
+def has_other_subqueries(statement: Statement) -> bool:
+    """Whether it has a subquery in an upsert or after RETURNING."""
+    if not (statement.changes_rows and statement.mentions("select")):
+        return False
+    nodes = read_tree(statement.sql)
+    return _has_select(nodes[_end_of_rows(nodes) :])
+
+
 def _of_creation(kind: str, rest: list[Node]) -> str:
     if kind == "index":
         return f"SELECT * FROM {written(rest[1:2])}"
@@ -40,8 +50,12 @@ def _of_creation(kind: str, rest: list[Node]) -> str:
 
 def _of_change(table: str, rest: list[Node]) -> str:
     parts = split(rest, ("SET", "FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"))
+    # Assignments are valid as comparisons, but the names on their left may be ambiguous.
+    for columns, *_ in items(dict(parts).get("SET", [])):
+        for column in leaves([columns]):
+            if column.text != ",":
+                column.text = "NULL"
     clauses = {keyword: written(nodes) for keyword, nodes in parts}
-    # Assignments are valid as comparisons.
     sql = f"SELECT {clauses.get('SET', '1')} FROM {table} {clauses['']}"
     if "FROM" in clauses:
         sql += f", {clauses['FROM']}"
@@ -49,10 +63,16 @@ def _of_change(table: str, rest: list[Node]) -> str:
 
 
 def _of_insert(rest: list[Node]) -> str:
-    rows: list[Node] = []
-    for place, node in enumerate(rest):
-        if node.word == "RETURNING" or (node.word, word_at(rest, place + 1)) == ("ON", "CONFLICT"):
-            break
-        if rows or node.word in ("SELECT", "VALUES", "WITH"):
-            rows.append(node)
-    return written(rows) if any(node.word == "SELECT" for node in leaves(rows)) else ""
+    rows = list(dropwhile(lambda node: node.word not in ("SELECT", "VALUES", "WITH"), rest[: _end_of_rows(rest)]))
+    return written(rows) if _has_select(rows) else ""
+
+
+def _end_of_rows(nodes: list[Node]) -> int:
+    for place, node in enumerate(nodes):
+        if node.word == "RETURNING" or (node.word, word_at(nodes, place + 1)) == ("ON", "CONFLICT"):
+            return place
+    return len(nodes)
+
+
+def _has_select(nodes: list[Node]) -> bool:
+    return any(node.word == "SELECT" for node in leaves(nodes))

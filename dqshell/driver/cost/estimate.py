@@ -12,9 +12,10 @@ from typing import NamedTuple
 from ...errors import Error
 from ...sqltext.parameters import parameter_names, parameters
 from ...sqltext.quoting import fold, text_literal
-from ...sqltext.reading_part import reading_part
+from ...sqltext.reading_part import has_other_subqueries, reading_part
 from ...sqltext.schema import Query
 from ...sqltext.statement import Statement
+from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from ...sqltext.triggers import Trigger
 from ...wire.values import Value
@@ -28,7 +29,7 @@ from .table_sizes import sizes
 
 _FEW = 500_000  # rows; an upper bound below this is not worth the requests for samples
 _HUGE = 20_000_000  # combinations that are examined
-_HUGE_IF_KEPT = 2_000_000  # those that are sorted, written or sent, which takes far longer
+_HUGE_IF_KEPT = 1_500_000  # those that are sorted, written or sent, which takes far longer
 _LONGEST_VALUE = 1000  # characters
 
 
@@ -54,7 +55,7 @@ def estimate(query: Query, statement: Statement, params: Sequence[Value] = ()) -
     catalog = Catalog(query)
     try:
         outline = Outline(reading_part(_with_values(statement, params)), catalog)
-        if _fires_triggers(statement, catalog):
+        if has_other_subqueries(statement) or _fires_triggers(statement, catalog):
             return None
         result, is_complete = _judge(query, outline)
     except (TooComplex, RecursionError):
@@ -64,6 +65,27 @@ def estimate(query: Query, statement: Statement, params: Sequence[Value] = ()) -
             raise
         return None
     return result if is_complete else None
+
+
+def may_be_huge(statement: Statement) -> bool:
+    """False if the text alone shows that the statement combines no rows. A single name may be that of a view."""
+    try:
+        names = len(list(tables_read(tokens(reading_part(statement)))))
+    except RecursionError:
+        return False
+    return names > (1 if statement.verb in ("UPDATE", "DELETE") else 0)
+
+
+def huge_work(query: Query, statement: Statement, params: Sequence[Value] = ()) -> Estimate | None:
+    """The estimate for those parts of a statement that can be judged, if it is huge. Raises what `query` raises."""
+    try:
+        outline = Outline(reading_part(_with_values(statement, params)), Catalog(query))
+        if len(outline.sources) < 2:
+            return None
+        result, _ = _judge(query, outline)
+    except (TooComplex, RecursionError):
+        return None
+    return result if result.is_huge else None
 
 
 def _judge(query: Query, outline: Outline) -> tuple[Estimate, bool]:
@@ -81,7 +103,7 @@ def _judge(query: Query, outline: Outline) -> tuple[Estimate, bool]:
     loops = [(step, tables[step.label]) for step in work.nest if step.label in tables]
     scanned = [table.name for step, table in loops if step.scans]
     joined = [(table.name, rows[table]) for step, table in loops if not is_lookup(step, table)]
-    is_long = work.examined > _HUGE or max(work.sorted, work.result) > _HUGE_IF_KEPT
+    is_long = work.examined > _HUGE or (len(loops) > 1 and max(work.sorted, work.result) > _HUGE_IF_KEPT)
     multiplies = work.peak > 3 * max(rows.values(), default=0)
     return Estimate(work.examined, tuple(scanned), tuple(joined), is_long and multiplies), nests.is_complete
 

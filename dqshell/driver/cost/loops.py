@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator
 from math import sqrt
 from typing import NamedTuple
 
@@ -19,15 +19,16 @@ class Loop(NamedTuple):
     """One run of a loop."""
 
     visited: float  # rows that it looks at
-    passed: float  # those that are left after comparisons with literal values
+    passed: float  # those that are left after the tests of its table
     answered: int = 0  # how many other conditions its index answers
 
 
 class Context(NamedTuple):
-    """How often something runs, and the tables of the loops around it."""
+    """How often something runs, what the loops around it read, and the conditions that connect them."""
 
     runs: float = 1
-    tables: tuple[StoredTable, ...] = ()
+    sources: tuple[Source, ...] = ()
+    conditions: tuple[Condition, ...] = ()
 
 
 def is_lookup(step: Step, table: StoredTable) -> bool:
@@ -36,10 +37,11 @@ def is_lookup(step: Step, table: StoredTable) -> bool:
     return "rowid" in equal or (bool(table.key) and equal.issuperset(table.key))
 
 
-def upper_bound(step: Step, table: StoredTable, size: int, conditions: Sequence[Condition]) -> Loop:
-    """What can be said without samples. `conditions`: all that may concern the loop."""
-    may_have_list = any(condition.operator in ("IN", "") for condition in conditions)
-    rows = 1 if is_lookup(step, table) and not may_have_list else size
+def upper_bound(step: Step, source: Source, size: int, context: Context) -> Loop:
+    """What can be said without samples."""
+    assert source.table is not None
+    may_have_list = any(condition.operator in ("IN", "") for condition in (*context.conditions, *source.tests))
+    rows = 1 if is_lookup(step, source.table) and not may_have_list else max(size, 1)
     return Loop(rows, rows)
 
 
@@ -51,7 +53,7 @@ def measured(step: Step, source: Source, size: int, samples: Samples, context: C
     literal: list[Condition] = []
     joined = []
     for column, operator in step.terms:
-        tests = [test for test in source.tests if _answers(table, column, operator, test)]
+        tests = [test for test in source.tests if len(test.columns) == 1 and _answers(table, column, operator, test)]
         literal += [test for test in tests if test not in literal]
         if not tests:
             joined.append((column, operator))
@@ -62,18 +64,18 @@ def measured(step: Step, source: Source, size: int, samples: Samples, context: C
         if is_lookup(step, table) and not literal:
             visited = 1
         else:
-            visited = _rows_for_a_value(source, equal, size, samples, context) * found / max(size, 1)
-        lists = [condition for condition in source.select.conditions if condition.operator == "IN"]
+            visited = rows_for_a_value(source, equal, size, samples, context) * found / max(size, 1)
+        lists = [condition for condition in context.conditions if condition.operator == "IN"]
         if any(_answers(table, column, "=", condition) for column in equal for condition in lists):
             visited *= listed
-    visited = min(within_range(visited, len(joined) - len(equal)), found)
+    visited = min(_within_range(visited, len(joined) - len(equal)), found)
     share = 1.0
-    if len(source.tests) > len(literal):
+    if len(source.tests) > len(literal) and "<expr>" not in equal:  # such an index may have answered them
         share = samples.passing(table, source.tests) / (samples.passing(table, literal) or 1)
     return Loop(visited, visited * share, len(joined))
 
 
-def within_range(rows: float, bounds: int) -> float:
+def _within_range(rows: float, bounds: int) -> float:
     """The rows that are left by this many unknown bounds. The width of a range with two is a guess."""
     return sqrt(rows) if bounds > 1 else rows / (1 + bounds)
 
@@ -89,13 +91,26 @@ def _answers(table: StoredTable, column: str, operator: str, condition: Conditio
     return condition.column is not None and condition.column.name in names and condition.operator in operators[operator]
 
 
-def _rows_for_a_value(source: Source, columns: list[str], size: int, samples: Samples, context: Context) -> float:
+def rows_for_a_value(source: Source, columns: list[str], size: int, samples: Samples, context: Context) -> float:
+    """How many rows a search of these columns finds, for values that come from the loops around it."""
     assert source.table is not None
     if not all(map(source.table.has, columns)):
         return GUESS  # an index on an expression
     spread = samples.spread(source.table, columns)
-    pairs = [(each.column.name, each.other.name) for each in source.select.conditions if each.column and each.other]
-    if source.table in context.tables and (columns[0], columns[0]) in pairs:
-        return spread.common  # the table is joined with itself, so frequent values are also searched for most often
+    # If some values prevail on both sides of a join, they are probably the same, and are searched for most often.
+    skew = 1.0
+    if spread.skew > 1.5:
+        skews = [samples.spread(table, [name]).skew for table, name in _partners(columns, context)]
+        skew = min(spread.skew, max(skews, default=1))
     # A few searches may all be for frequent values. But searches for different keys find each row only once.
-    return max(spread.average, min(spread.common, size / max(context.runs, 1)))
+    return max(spread.average * skew, min(spread.average * spread.skew, size / max(context.runs, 1)))
+
+
+def _partners(columns: list[str], context: Context) -> Iterator[tuple[StoredTable, str]]:
+    """The columns of the outer loops that these are compared with. Through a view, only the name can tell."""
+    pairs = [(each.column, each.other) for each in context.conditions if each.column and each.other]
+    for one, other in [*pairs, *(pair[::-1] for pair in pairs)]:
+        named = [source for source in context.sources if source.label == other.table]
+        for source in named or context.sources:
+            if one.name in columns and source.table and source.table.has(other.name):
+                yield source.table, other.name

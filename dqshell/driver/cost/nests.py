@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from math import inf, prod, sqrt
 
+from ...sqltext.conditions import Condition
 from .catalog import StoredTable
-from .loops import GUESS, Context, Loop, measured, upper_bound
+from .loops import GUESS, Context, Loop, measured, rows_for_a_value, upper_bound
 from .outline import Outline, Select, Source
 from .plan import Step
 from .samples import Samples
@@ -31,10 +34,27 @@ class Work:
     def add(self, part: Work, times: float = 1, around: tuple[Step, ...] = ()) -> None:
         self.examined += part.examined * times
         self.sorted += part.sorted * times
-        # A loop inside of the costliest one belongs to its nest, even if it finds no rows.
         if part.peak * times >= self.peak:
             self.peak = part.peak * times
             self.nest = [*around, *part.nest]
+
+
+@dataclass
+class _Nest:
+    """Loops inside of each other, as far as they have been read."""
+
+    is_grouped: bool
+    rows: float = 1  # that pass the innermost one
+    loops: tuple[Step, ...] = ()  # for a subquery, its own loops
+    sources: tuple[Source, ...] = ()
+    once: Work = field(default_factory=Work)
+    repeated: Work = field(default_factory=Work)  # the part that a LIMIT can cut short
+    for_each_result: Work = field(default_factory=Work)
+
+    def enter(self, loop: Loop) -> None:
+        visited = max(loop.visited, 1)  # even a search that finds nothing is work
+        self.repeated.add(Work(visited, peak=visited), max(self.rows, 1), self.loops)
+        self.rows = min(self.rows * loop.passed, _MOST)
 
 
 class Nests:
@@ -78,83 +98,88 @@ class Nests:
             work.add(self._query(step, Context(times), inf), times)
         return work
 
-    def _nest(self, parent: Step, context: Context, wanted: float) -> Work:
+    def _nest(self, parent: Step, outside: Context, wanted: float) -> Work:
         selects = self._selects(parent)
+        conditions = tuple(condition for select in selects for condition in select.conditions)
+        filters = _filters(conditions)
         wanted = min([wanted, *(select.limit for select in selects)])
         sorts = [step for step in parent.steps if step.says("TEMP B-TREE")]
-        may_stop = not sorts and not any(each.aggregates or each.groups or each.needs_all_rows for each in selects)
-        filters = _filters(selects)
+        may_stop = not sorts and all(select.streams for select in selects)
 
-        once, repeated, for_each_result = Work(), Work(), Work()
-        rows = 1.0
-        around: tuple[Step, ...] = ()
-        for step, following in zip(parent.steps, [*parent.steps[1:], Step("")], strict=True):
-            here = Context(context.runs * rows, context.tables + self._tables(around))
+        nest = _Nest(is_grouped=any(select.groups for select in selects))
+        for step, following in pairwise([*parent.steps, Step("")]):
+            context = Context(outside.runs * nest.rows, outside.sources + nest.sources, conditions)
             if step.is_loop:
-                inside = self._prepare(step, once, here, wanted if may_stop and not filters else inf)
-                loop = self._loop(step, following, here, selects)
-                around += inside
-                # Even a search that finds nothing is work, and an empty table may be filled later.
-                repeated.add(Work(max(loop.visited, 1), peak=max(loop.visited, 1)), max(rows, 1), around)
-                rows = min(rows * loop.passed, _MOST)
+                self._prepare(step, nest, context, wanted if may_stop and not filters else inf)
+                loop = self._loop(step, following, context)
+                nest.enter(loop)
                 filters -= loop.answered
-            elif step.says("CORRELATED"):
-                part = self._subquery(step, here)
-                if any(select.is_in_result for select in self._selects(step)):
-                    for_each_result.add(part)
-                else:
-                    repeated.add(part, rows, around)
             elif step.steps and not step.makes_table:
-                once.add(self._subquery(step, Context()))
+                self._add_subquery(step, nest, context)
 
+        result = self._grouped(nest.rows, selects)
+        work = Work(result=min(result, wanted), sorted=_sorted(nest.rows, wanted, sorts))
         # A filter of which nothing is known may never match, and then no LIMIT is reached.
-        share = wanted / rows if may_stop and filters <= 0 and rows > wanted and self._samples else 1
-        result = self._grouped(rows, selects)
-        once.result = min(result, wanted)
-        once.add(repeated, share)
-        once.add(for_each_result, result if sorts else once.result, around)
-        if any(step.says("GROUP BY") or wanted > rows / 2 for step in sorts):
-            once.sorted += rows
-        return once
+        stops = may_stop and filters <= 0 and nest.rows > wanted and self._samples is not None
+        work.add(nest.once)
+        work.add(nest.repeated, wanted / nest.rows if stops else 1)
+        work.add(nest.for_each_result, result if sorts else work.result, nest.loops)
+        return work
+
+    def _add_subquery(self, step: Step, nest: _Nest, context: Context) -> None:
+        if not step.says("CORRELATED"):
+            nest.once.add(self._subquery(step, Context()))
+        elif any(select.is_in_result for select in self._selects(step)):
+            # After GROUP BY, it runs only once for a frequent value.
+            nest.for_each_result.add(self._subquery(step, context._replace(sources=()) if nest.is_grouped else context))
+        else:
+            nest.repeated.add(self._subquery(step, context), nest.rows, nest.loops)
 
     def _subquery(self, step: Step, context: Context) -> Work:
         return self._query(step, context, 1 if step.says("SCALAR") else inf)
 
-    def _prepare(self, step: Step, once: Work, context: Context, wanted: float) -> tuple[Step, ...]:
-        """Add what is done before a loop can run. Returns the loops that its rows come from."""
+    def _prepare(self, step: Step, nest: _Nest, context: Context, wanted: float) -> None:
+        """Add what is done before a loop can run, and note where its rows come from."""
         source = self._outline.sources.get(step.label)
         if source and source.table and step.says("AUTOMATIC"):
-            once.examined += self._sizes[source.table]
+            nest.once.examined += self._sizes[source.table]
         for branch in step.steps:
             for inner in branch.steps:
                 if inner.says("SUBQUERY"):
-                    once.add(self._subquery(inner, Context()))
+                    self._add_subquery(inner, nest, context)
         label = source.query if source else step.label
         maker = self._makers.get(label)
         if maker is None:
-            return (step,)
+            nest.loops += (step,)
+            nest.sources += (source,) if source else ()
+            return
         if label not in self._made:
+            # A co-routine makes only the rows that are taken from it, but makes them again for each scan.
             is_on_demand = maker.says("CO-ROUTINE") and step.says("SCAN")
-            self._made[label] = self._query(maker, context._replace(runs=1), wanted if is_on_demand else inf)
-            once.add(self._made[label])
-        return tuple(self._made[label].nest) if self._made[label].result != 1 else ()
+            self._made[label] = self._query(maker, context, wanted if is_on_demand else inf)
+            if is_on_demand and nest.loops:
+                nest.repeated.add(self._made[label], nest.rows, nest.loops)
+            else:
+                nest.once.add(self._made[label])
+        if self._made[label].result != 1:
+            nest.loops += tuple(self._made[label].nest)
+        nest.sources += self._ungrouped_sources(label)
 
-    def _loop(self, step: Step, following: Step, context: Context, selects: list[Select]) -> Loop:
+    def _loop(self, step: Step, following: Step, context: Context) -> Loop:
         source = self._outline.sources.get(step.label)
         if step.branches:
-            rows = sum(self._loop(branch, Step(""), context, selects).visited for branch in step.branches)
+            rows = sum(self._loop(branch, Step(""), context).visited for branch in step.branches)
             return Loop(rows, rows, 1)
         if source is None or source.table is None:
-            rows = self._other_rows(step, source)
+            rows = self._other_rows(step, source, context)
             loop = Loop(rows, rows, len(step.terms))
         elif self._samples is None:
-            conditions = [condition for select in selects for condition in select.conditions]
-            loop = upper_bound(step, source.table, max(self._sizes[source.table], 1), conditions + source.tests)
+            loop = upper_bound(step, source, self._sizes[source.table], context)
         else:
             size = self._sizes[source.table]
             loop = measured(step, source, size, self._samples, context, self._listed(following, size))
         if source and step.says("EXISTS"):  # from SQLite 3.51 on, a loop that ends at its first match
-            may_stop = self._samples and _filters([source.select]) <= loop.answered
+            may_stop = self._samples and _filters(source.select.conditions) <= loop.answered
             return Loop(loop.visited / max(loop.passed, 1) if may_stop else loop.visited, 1)
         if step.says("LEFT-JOIN"):
             return loop._replace(passed=max(loop.passed, 1))
@@ -169,27 +194,28 @@ class Nests:
         self._made = made
         return rows
 
-    def _other_rows(self, step: Step, source: Source | None) -> float:
+    def _other_rows(self, step: Step, source: Source | None, context: Context) -> float:
         """The rows of a loop that reads no stored table."""
         if constant := _CONSTANT_ROWS.match(step.text):
             return int(constant[1] or 1)
         label = source.query if source else step.label
         if label in self._made:
             rows = self._made[label].result
-            return self._searched(step, label, rows) if step.terms and self._samples else rows
+            return self._searched(step, label, context) if step.terms and self._samples else rows
         name = source.name if source else ""
         if name in _SMALL_TABLES or (name.startswith("pragma_") and name.removeprefix("pragma_") not in SLOW_PRAGMAS):
             return GUESS
         self.is_complete = False
         return 1
 
-    def _searched(self, step: Step, label: str, rows: float) -> float:
+    def _searched(self, step: Step, label: str, context: Context) -> float:
         """The rows of a subquery that have one value. Unless its columns are a table's, they are taken for a key."""
         assert self._samples is not None
         columns = [column for column, _ in step.terms]
-        for table in self._tables(tuple(self._made[label].nest)):
-            if all(map(table.has, columns)):
-                return max(rows / self._samples.spread(table, columns).values, 1)
+        for source in self._ungrouped_sources(label):
+            if source.table and all(map(source.table.has, columns)):
+                size = max(self._sizes[source.table], 1)
+                return rows_for_a_value(source, columns, size, self._samples, context) * self._made[label].result / size
         return 1
 
     def _grouped(self, rows: float, selects: list[Select]) -> float:
@@ -219,13 +245,21 @@ class Nests:
                 select = None if select.label in self._makers else self._outline.reader_of(select)
         return selects
 
-    def _tables(self, loops: tuple[Step, ...]) -> tuple[StoredTable, ...]:
-        sources = [self._outline.sources.get(step.label) for step in loops]
-        return tuple(source.table for source in sources if source and source.table)
+    def _ungrouped_sources(self, label: str) -> tuple[Source, ...]:
+        """What a subquery reads, if values are as frequent in its result as they are there."""
+        sources = [self._outline.sources.get(step.label) for step in self._made[label].nest]
+        is_grouped = any(select.groups for select in self._selects(self._makers[label]))
+        return () if is_grouped else tuple(filter(None, sources))
 
 
-def _filters(selects: list[Select]) -> int:
+def _sorted(rows: float, wanted: float, sorts: list[Step]) -> float:
+    """The rows that are sorted. To keep only the first few takes about a tenth of the time."""
+    if not sorts:
+        return 0
+    return rows if any(step.says("GROUP BY") for step in sorts) else max(min(wanted, rows), rows / 10)
+
+
+def _filters(conditions: Sequence[Condition]) -> int:
     """How many conditions may reject any number of rows. That two columns differ is true for most."""
-    conditions = [condition for select in selects for condition in select.conditions]
     doubtful = [each for each in conditions if not (each.other and each.operator in ("<>", "!="))]
     return sum(2 if condition.operator == "BETWEEN" else 1 for condition in doubtful)

@@ -43,6 +43,11 @@ class Select:
     needs_all_rows: bool = False  # for a window, or an operator such as EXCEPT
     is_in_result: bool = False  # it is a subquery that runs for each row of a result, after any grouping
 
+    @property
+    def streams(self) -> bool:
+        """Whether each row that it finds becomes a row of its result at once, unless that is sorted."""
+        return not (self.aggregates or self.groups or self.needs_all_rows)
+
     def source_of(self, column: ColumnName | None) -> Source | None:
         """The one of its stored tables that has this column."""
         for source in self.sources:
@@ -60,7 +65,7 @@ class Source:
     name: str = ""
     table: StoredTable | None = None
     query: str = ""  # the label of the query that makes its rows
-    tests: list[Condition] = field(default_factory=list)  # compare its columns with literal values
+    tests: list[Condition] = field(default_factory=list)  # the cheap conditions that need no other table
 
 
 @dataclass
@@ -128,8 +133,8 @@ class Outline:
         for nodes in [*filters, clauses.get("WHERE", [])]:
             self._expressions(nodes, select, scope, is_result=False)
             for condition in conditions(nodes):
-                source = select.source_of(condition.column)
-                if source and condition.test:
+                source, *others = set(map(select.source_of, condition.columns))
+                if source and not others:
                     source.tests.append(condition)
                 else:
                     select.conditions.append(condition)
@@ -204,6 +209,8 @@ class Outline:
             elif node.text == GROUP:
                 is_window = after == "OVER" or (after == "FILTER" and word_at(nodes, place + 3) == "OVER")
                 aggregates = _is_aggregate(before.lower(), node) and not is_window
+                if before == "COUNT" and word_at(node.inside, 0) in ("", "*"):
+                    node.inside = [Node("1")]  # the plan of a plain count(*) has no alias
                 select.needs_all_rows |= is_window
                 select.aggregates |= aggregates
                 self._expressions(node.inside, select, scope, is_result and not aggregates)

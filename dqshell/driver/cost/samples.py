@@ -24,7 +24,7 @@ class Spread(NamedTuple):
 
     values: float  # how many different ones there are
     average: float  # the rows for one value
-    common: float  # the rows that share the value of a random row; more than `average` if some values prevail
+    skew: float  # how many times more rows share the value of a random row; 1 if no values prevail
 
 
 class Samples:
@@ -43,24 +43,15 @@ class Samples:
         )
         first, last = self._ends(table, f"CAST({value} AS BLOB)", _FETCHED)
         rows = self._rows(f"SELECT 0, x FROM ({first}) UNION ALL SELECT 1, x FROM ({last})")
-        counts = Counter(value for _, value in rows if value is not None)
-        if not counts:
-            return Spread(1, 1, 1)
-        # If the two ends have the same values, the rows between them have no others. If they share none, the number of
-        # values grows with the table.
-        at_one_end = len({tuple(row) for row in rows if row[1] is not None}) / 2
-        scale = max(size / len(rows), 1)
-        growth = scale ** log2(len(counts) / at_one_end)
-        average = counts.total() / len(counts)
-        common = sum(count * count for count in counts.values()) / len(rows)
-        return Spread(len(counts) * growth, average * scale / growth, common * scale / growth)
+        head, tail = (Counter(row[1] for row in rows if row[0] == end and row[1] is not None) for end in (0, 1))
+        return _spread(head, tail, max(size / len(rows), 1)) if head or tail else Spread(1, 1, 1)
 
     def passing(self, table: StoredTable, tests: Sequence[Condition]) -> float:
         """How many rows pass all these tests."""
         size = self._sizes[table]
         if not tests:
             return size
-        ends = self._ends(table, _all_of(tests), _TESTED)
+        ends = self._ends(table, f"1 AND {_all_of(tests)}", _TESTED)
         first, last = self._rows("SELECT " + ", ".join(f"(SELECT total(x) FROM ({end}))" for end in ends))[0]
         # What is rare at one end and absent at the other, such as the newest rows, is rare between them.
         between = (first + last) / 2 if max(first, last) == _TESTED else max(min(first, last), 0.1)
@@ -92,5 +83,17 @@ class Samples:
         return end(False, size - size // 2), end(True, size // 2)
 
 
+def _spread(head: Counter[bytes], tail: Counter[bytes], scale: float) -> Spread:
+    """Conclude from the values at both ends to a table with `scale` times as many rows."""
+    counts = head + tail
+    # If the two ends have the same values, the rows between them have no others. If they share none, the number of
+    # values grows with the table.
+    values = len(counts) * scale ** log2(2 * len(counts) / (len(head) + len(tail)))
+    # The chance that two rows have the same value. One that is frequent at both ends is so in the whole table.
+    in_sample = sum(count * count for count in counts.values()) / counts.total() ** 2
+    across = sum(4 * head[value] * tail[value] for value in head) / counts.total() ** 2
+    return Spread(values, counts.total() * scale / values, max(in_sample * len(counts), across * values))
+
+
 def _all_of(tests: Sequence[Condition]) -> str:
-    return " AND ".join(f"({quoted(test.column.name)} {test.test})" for test in tests if test.column)
+    return " AND ".join(f"({test.sql})" for test in tests)
