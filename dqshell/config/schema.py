@@ -274,5 +274,5 @@ SHELL = _table(
         "of the transaction, and is added if you leave it out",
     ),
     Key("startup", COMMANDS, "statements and dot-commands to run once, when the prompt opens (only in the file)"),
-    Key("confirm_long", FLAG, "ask before a statement that may run for long, unless confirm is off", True),
+    Key("warn_long", FLAG, "ask before a statement that may run for long, unless confirm is off", True),
 )

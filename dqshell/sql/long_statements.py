@@ -20,7 +20,7 @@ _UNITS = ((1e12, "trillion"), (1e9, "billion"), (1e6, "million"))
 def ask_if_long(statement: Statement, params: Sequence[Value], session: Session, console: Console) -> None:
     """Ask for confirmation. Raises Refused; or an Error that the statement itself would have met."""
     preferences = console.preferences
-    if not (preferences.flag("confirm") and preferences.flag("confirm_long") and may_be_huge(statement)):
+    if not (preferences.flag("confirm") and preferences.flag("warn_long") and may_be_huge(statement)):
         return
     if session.transaction.is_lost or (session.readonly and not statement.reads):
         return  # the session refuses it anyway

@@ -233,3 +233,11 @@ def test_a_lost_connection_is_not_hidden():
 @given(st.sampled_from(HUGE + ORDINARY), st.integers(0, 100), st.integers(1, 30))
 def test_a_mistyped_statement_raises_nothing(query, sql, place, length):
     estimate(query, Statement(sql[:place] + sql[place + length :]))
+
+
+def test_its_own_queries_are_judged_to_be_small(query):
+    """So a session may repeat them on the next leader."""
+    sent = set()
+    for sql in HUGE + ORDINARY:
+        estimate(lambda sql, params: sent.add(sql) or query(sql, params), Statement(sql))
+    assert [sql for sql in sent if estimate(query, Statement(sql)).rows > 1e6] == []

@@ -53,7 +53,7 @@ def test_nothing_is_estimated_for_scripts_or_if_it_is_turned_off(session, monkey
     assert typed(session, LONG, in_script=True) == ("42\n", "")
     assert typed(session, LONG, answers=None) == ("42\n", "")
     assert typed(session, f".read {tmp_path}/long.sql") == ("42\n", "")
-    assert typed(session, ".set confirm_long off", LONG) == ("42\n", "")
+    assert typed(session, ".set warn_long off", LONG) == ("42\n", "")
     assert typed(session, ".set confirm off", LONG) == ("42\n", "")
 
 
@@ -89,7 +89,7 @@ def test_the_first_write_of_a_transaction_survives_a_commit_during_the_question(
 
 def test_a_mistake_is_reported_as_without_the_estimate(session):
     sql = "SELECT a.y FROM t a, t b"
-    assert typed(session, sql) == typed(session, ".set confirm_long off", sql)
+    assert typed(session, sql) == typed(session, ".set warn_long off", sql)
 
 
 @pytest.mark.parametrize(("error", "result"), [(ReadCutOff("gone"), "42\n"), (Interrupted("gone"), "")])
