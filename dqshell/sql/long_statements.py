@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 from ..driver import Session, Value
 from ..driver.cost.estimate import Estimate, huge_work, may_be_huge
+from ..driver.quirks.releases import identify
 from ..driver.sessions.transaction import Lock
 from ..errors import Error, Interrupted, NoLeader
 from ..output.console import Console
@@ -45,6 +46,7 @@ def _reader(session: Session, statement: Statement) -> Iterator[Query]:
     if is_first_write and not session.is_missing() and (node := session.node):
         # A read would give the transaction a snapshot. Its write would then fail if another client commits before it.
         with session.network.connect(node) as connection:
+            identify(connection)  # so that an interrupt leaves no reader behind
             connection.open(session.database)
             yield lambda sql, params: connection.query(sql, params).fetchall()
     else:

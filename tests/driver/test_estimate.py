@@ -30,6 +30,7 @@ SCHEMA = [
     "CREATE TABLE sparse (id INTEGER PRIMARY KEY)",
     "CREATE TABLE keyed (a INT, b, PRIMARY KEY (a DESC, b)) WITHOUT ROWID",
     "CREATE TABLE empty (x)",
+    "CREATE TABLE child (parent REFERENCES Sparse)",
     "CREATE TABLE logged (x)",
     "CREATE TRIGGER log AFTER INSERT ON logged BEGIN DELETE FROM empty; END",
     "CREATE VIEW pairs AS SELECT a.name, b.price FROM users a, orders b",
@@ -93,6 +94,7 @@ ORDINARY = [
     *("CREATE TABLE t (x)", "DROP TABLE big", "ALTER TABLE big ADD y", "CREATE VIEW v AS SELECT * FROM pairs"),
     *("INSERT INTO nowhere VALUES (?, :x)", "INSERT INTO empty DEFAULT VALUES", "DELETE FROM logged"),
     "UPDATE big SET x = ? WHERE id = ?",
+    "DELETE FROM sparse WHERE id = 1",
     "SELECT count(*) FROM big",
     "SELECT * FROM big ORDER BY x",
     "SELECT * FROM sqlite_master m, pragma_table_info(m.name)",
@@ -131,6 +133,7 @@ UNJUDGED = [
     f"{ENDLESS} SELECT count(*) FROM n LIMIT 1",
     f"{ENDLESS} SELECT * FROM n WHERE i < 0 LIMIT 1",
     "INSERT INTO logged VALUES (1)",
+    "DELETE FROM sparse WHERE id > 1",
     "INSERT INTO big VALUES (1, 1) ON CONFLICT DO UPDATE SET x = (SELECT count(*) FROM pairs)",
     pytest.param("SELECT " + "(" * 5000, id="deep"),
 ]

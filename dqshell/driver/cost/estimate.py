@@ -13,7 +13,7 @@ from ...errors import Error
 from ...sqltext.parameters import parameter_names, parameters
 from ...sqltext.quoting import fold, text_literal
 from ...sqltext.reading_part import has_other_subqueries, reading_part
-from ...sqltext.schema import Query
+from ...sqltext.schema import Query, SchemaReader
 from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
@@ -58,6 +58,8 @@ def estimate(query: Query, statement: Statement, params: Sequence[Value] = ()) -
         if has_other_subqueries(statement) or _fires_triggers(statement, catalog):
             return None
         result, is_complete = _judge(query, outline)
+        if result.rows > 1 and _deletes_parents(statement, query):
+            return None  # each row may cost a scan of every table that refers to it
     except (TooComplex, RecursionError):
         return None
     except Error as error:
@@ -116,6 +118,12 @@ def _fires_triggers(statement: Statement, catalog: Catalog) -> bool:
         return False
     # The three events are reserved words. An upsert has two of them.
     return statement.target.on_conflict == "REPLACE" or not events.isdisjoint(tokens(statement.sql))
+
+
+def _deletes_parents(statement: Statement, query: Query) -> bool:
+    if statement.verb != "DELETE" or statement.target is None:
+        return False
+    return bool(SchemaReader(query).foreign_keys_to(fold(statement.target.name)))
 
 
 def _with_values(statement: Statement, params: Sequence[Value]) -> Statement:
