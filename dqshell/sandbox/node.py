@@ -175,6 +175,8 @@ def run(
         if latency_ms:
             check("set_latency", library.dqlite_node_set_network_latency_ms(node, latency_ms))
         check("set_failure_domain", library.dqlite_node_set_failure_domain(node, failure_domain))
+        if hasattr(library, "dqlite_node_set_busy_timeout"):  # 1.18.2 leaves it uninitialised; later ones have 0
+            check("set_busy_timeout", library.dqlite_node_set_busy_timeout(node, 0))
         if library.dqlite_version_number() in FATAL_SNAPSHOTS:
             # The second number (changes kept after a snapshot) must not be less than the first.
             check("set_snapshot_params", library.dqlite_node_set_snapshot_params(node, RARE_SNAPSHOTS, RARE_SNAPSHOTS))
