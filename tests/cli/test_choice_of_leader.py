@@ -17,6 +17,7 @@ from dqshell.driver import STANDBY, VOTER
 from tests.aftermath.check import check, running_cluster
 from tests.aftermath.client import QUERY_SQL, Client
 from tests.cli.program import within
+from tests.cluster.known import allowing_checks
 from tests.cluster.reboots import restart, term_of
 from tests.conftest import STEADY_LATENCY_MS, server_version
 from tests.driver.nodes import leader_of
@@ -89,6 +90,7 @@ def test_an_evacuated_member_leads_or_votes_only_if_no_other_can() -> None:
 
 
 def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
+    allowing_checks(three)
     leader, never, preferred = by_role(three)
     config = tmp_path / "config.toml"
     config.write_text(
@@ -111,6 +113,7 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_quorum_check_does_not_leave_the_leadership_far_away(three: Sandbox) -> None:
+    allowing_checks(three)
     leader, near, far = by_role(three)
     with far_away(far, 0.05) as via:
         done = run(three, *via, "drain", "--yes", near)
@@ -136,6 +139,7 @@ def test_undrain_waits_for_a_slow_node(fresh_cluster: ClusterFactory, spares: in
 
 
 def test_after_an_undrain_without_a_restart_the_next_drain_says_what_it_relies_on(three: Sandbox) -> None:
+    allowing_checks(three)
     _, first, second = by_role(three)
     assert run(three, "drain", "--yes", "--no-proof", first).code == 0
     back = run(three, "undrain", "-q", first)
@@ -184,6 +188,7 @@ def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
         client.receive()
     assert run(three, "shop", "SELECT count(*) FROM t", DQSHELL_CREATE="").code == 0, "only a known database is asked"
     assert run(three, "transfer", "--yes", leader).code == 0
+    assert run(three, "weight", stuck, "0").code == 0  # on 1.18.2, the transfer has marked it; an election would not
     with Client(three, leader, "shop") as client:
         client.execute("INSERT INTO t VALUES (2)")
     dsn = f"dqlite://{leader}/?preferred_leaders={stuck}"

@@ -17,6 +17,7 @@ from dqshell.copies.dump import dump
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
 from tests.cli.program import Running, within
+from tests.cluster.known import allowing_checks
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, rows_by_number
 from tests.driver.workload import DATABASE, Report, SessionWriter
@@ -125,7 +126,7 @@ def test_a_node_that_is_removed_is_drained_no_more(fresh_cluster: ClusterFactory
 
 def test_what_somebody_changed_after_the_drain_stays_as_it_is(fresh_cluster: ClusterFactory, state: Path) -> None:
     """Nobody says undrain after a drain; long after, somebody does."""
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=1)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS, spares=1))
     node, substitute = cluster.addresses[leader_of(cluster, [1, 2, 3]) % 3], cluster.addresses[3]
     assert run(cluster, "drain", "--yes", node).code == 0
     assert run(cluster, "assign", "--yes", node, "voter").code == 0
@@ -151,7 +152,7 @@ def test_the_node_itself_gets_its_vote_back_whatever_the_application_made_of_it(
 
 
 def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     node = cluster.addresses[leader_of(cluster) % 3]
     done = run(cluster, "drain", "--yes", node)
     assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
@@ -414,7 +415,7 @@ def test_undrain_gives_the_vote_back_also_where_an_older_drain_is_recorded(
 
 
 def test_a_node_that_was_drained_removed_and_added_counts_like_any_other(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     leader = leader_of(cluster)
     node, other = (cluster.nodes[number - 1] for number in (1, 2, 3) if number != leader)
     assert run(cluster, "drain", "--yes", node.address).code == 0

@@ -16,6 +16,7 @@ from dqshell.cluster.status.quorum import Member, Standing
 from dqshell.driver import VOTER
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
+from tests.cluster.known import allowing_checks
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
@@ -116,7 +117,7 @@ def test_a_sound_cluster_passes_both_proofs(
     fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     servers = "-s", ",".join(cluster.addresses)
     assert within(*servers, "health", "--prove", "--yes", "--readonly").code == 7
     done = within(*servers, "health", "--prove", "--yes")

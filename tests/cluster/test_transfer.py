@@ -356,8 +356,8 @@ def test_leadership_that_goes_elsewhere_is_noticed_at_once(fresh_cluster: Cluste
 
 
 def retries(heard: Notices) -> list[str]:
-    """The notices, but for the one that newer servers get if no database is known."""
-    return [line for line in heard.heard if not line.startswith("not checked")]
+    """The notices, but for those that newer servers get if no database is known."""
+    return [line for line in heard.heard if "no database is known" not in line]
 
 
 def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it_is(

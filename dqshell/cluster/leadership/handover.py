@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import ExitStack
 from dataclasses import dataclass
 from time import monotonic
 
 from ...driver import Connection, Listener, ServerInfo
-from ...driver.quirks.releases import KEEPS_TRANSACTIONS, identify
+from ...driver.quirks.releases import KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, identify
 from ...errors import (
     Abandoned,
     AdministrationFailed,
     Cancelled,
     Error,
     LeaderElsewhere,
+    NoAnswer,
     OutcomeUnknown,
     Refused,
     TimedOut,
@@ -27,7 +29,7 @@ from ..status.node import Node, View
 from ..status.observer import Observer
 from ..status.probe import once_led
 from ..status.target import Target
-from .transfer_guards import between_writes, database_to_lock
+from .old_leader import Handing, Withheld, preparing, report_kept_writes, report_silence
 
 _log = Logger(__name__)
 
@@ -46,6 +48,7 @@ class TransferPlan:
     is_guarded  it must only happen from this leader
     objection   why `next_leader` should not lead, such as "is evacuated"; "" if nothing speaks against it
     took        the milliseconds after which the leader reported success, once it has
+    may_stay    the addresses of nodes that need not give up the leadership, and so keep it if they might come to harm
     """
 
     view: View
@@ -54,6 +57,7 @@ class TransferPlan:
     is_guarded: bool = False
     objection: str = ""
     took: float | None = None
+    may_stay: Collection[str] = ()
 
     @property
     def is_done(self) -> bool:
@@ -75,44 +79,55 @@ def hand_over(
 
     First, the node has up to 2 s to learn the members. Everything after that may take `target.wait` seconds.
 
-    Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), Abandoned
+    Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), Withheld, Abandoned
     (interrupted after the request), and errors from the connection to the leader before the request.
     """
     if plan.is_done:
         return 0.0
     policy = policy or Policy()
+    listener = listener or Listener()
     old, new = plan.leader.address, plan.next_leader.address
-    database = database_to_lock(plan.view, target.network, policy)
     with reusing_connections(target) as reusing, ExitStack() as until_answered:
         network = reusing.network
         connection, members = until_answered.enter_context(borrow(network, old, Connection.cluster))
-        is_lost_for_good = identify(connection).may(KEEPS_TRANSACTIONS)
+        release = identify(connection)
         _wait_until_informed(new, members, reusing)
-        until_answered.enter_context(between_writes(old, database, network, listener or Listener()))
+        handing = until_answered.enter_context(preparing(plan.view, release, network, listener, policy))
+        if handing.risk and old in plan.may_stay:
+            raise Withheld(handing.risk, advice=handing.remedy)
         deadline = Deadline(target.wait)
+        refusal = None
+        may_have_moved = False
         try:
-            refusal = _request(plan, connection, target.wait)
+            refusal = _request(plan, handing, connection, target.wait)
             until_answered.close()
-            if is_lost_for_good and not isinstance(refusal, AdministrationFailed):
-                policy.former_leaders.add(old)
+            may_have_moved = not isinstance(refusal, AdministrationFailed)
             gap = _wait_until_it_leads(plan, reusing, deadline, refusal)
+            may_have_moved = True
         except Cancelled:
+            may_have_moved = True
             raise Abandoned(
                 f"interrupted: {old} was asked to hand the leadership to {new}",
                 advice="It may still do so: check the nodes.",
             ) from None
+        finally:
+            if may_have_moved and release.may(KEEPS_TRANSACTIONS):
+                policy.former_leaders.add(old)
+                report_kept_writes(old, handing, network, listener)
+            elif isinstance(refusal, NoAnswer) and release.may(WAITS_FOR_STATEMENTS):
+                report_silence(old, network, listener)
     _log.info("%s leads after %.0f ms, and a majority of the voters confirms it", new, gap)
     return gap if refusal is None else None
 
 
-def _request(plan: TransferPlan, connection: Connection, timeout: float) -> OutcomeUnknown | None:
+def _request(plan: TransferPlan, handing: Handing, connection: Connection, timeout: float) -> OutcomeUnknown | None:
     """Ask the leader to hand over. Returns its error if the leadership may move all the same: old servers may even
     crash after they have handed it over."""
     assert plan.next_leader.id is not None  # voters always have an id
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
     begun = monotonic()
     try:
-        connection.transfer(plan.next_leader.id, timeout)
+        handing.transfer(connection, plan.next_leader.id, timeout)
     except OutcomeUnknown as error:
         _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
         if error.reason == _NO_VOTER:

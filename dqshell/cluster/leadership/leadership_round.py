@@ -20,7 +20,7 @@ from ...system.interrupts import sleep
 from ...system.log import Logger
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
-from ..status.findings import Findings
+from ..status.findings import Findings, StoppedAnswering
 from ..status.kept_connections import borrow
 from ..status.node import View
 from ..status.observer import Observer
@@ -28,6 +28,7 @@ from ..status.quorum import Member
 from ..status.target import Target
 from . import transfer
 from .handover import TransferPlan
+from .old_leader import Withheld
 
 _log = Logger(__name__)
 
@@ -44,14 +45,25 @@ _SLOW = 500.0  # milliseconds that a transfer may take on a busy machine
 class LeadershipRound:
     """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader.
 
-    `is_given_up`: a transfer has left the cluster without a leader, so no further one is tried.
+    `leaving`: the address of a node that must give up the leadership in any case.
+
+    is_given_up  a transfer has left the cluster without a leader, or was withheld, so no further one is tried
+    withheld     why the leader was not asked to hand over, if it was not
     """
 
     def __init__(
-        self, findings: Findings, target: Target, listener: Listener, policy: Policy, rest: float = SHORT_REST
+        self,
+        findings: Findings,
+        target: Target,
+        listener: Listener,
+        policy: Policy,
+        rest: float = SHORT_REST,
+        leaving: str = "",
     ) -> None:
         self.findings = findings
         self.is_given_up = False
+        self.withheld: Withheld | None = None
+        self._leaving = leaving
         self._target = target
         self._listener = listener
         self._policy = policy
@@ -102,6 +114,8 @@ class LeadershipRound:
         best = next((one for one in better if not one.avoided), None)
         if best is not None:
             self._move_to(best.address)
+            if self.withheld is not None:
+                self._listener.notice(f"the leadership stays on {self.findings.leader}: {self.withheld.message}")
         elif better:
             self._listener.notice(f"the leadership stays on {leader.address}: {better[0].address} {better[0].avoided}")
 
@@ -133,6 +147,7 @@ class LeadershipRound:
         self._last_transfer = None
         try:
             self._last_transfer = transfer.plan(self._view, address)
+            self._last_transfer.may_stay = {node.address for node in self._view.nodes} - {self._leaving}
             transfer.move(
                 self._last_transfer,
                 self._target,
@@ -143,6 +158,10 @@ class LeadershipRound:
             )
         except (Abandoned, Interrupted, NoLeader):
             raise
+        except Withheld as error:
+            _log.info("quorum check: the leader might come to harm, so it keeps the leadership")
+            self.withheld = error
+            self.is_given_up = True
         except Error as error:
             _log.info("quorum check: %s could not take the leadership: %s", address, type(error).__name__)
             self.findings.failed[address] = error
@@ -152,7 +171,7 @@ class LeadershipRound:
         try:
             self._look()
         except NoLeader as error:
-            if not self.is_given_up:
+            if not self.is_given_up or self.withheld is not None:
                 raise
             raise error.amended(detail=f"{address} was not elected", advice=self.findings.advice(address)) from None
 
@@ -167,7 +186,7 @@ class LeadershipRound:
             with borrow(self._target.network, first, Connection.leader) as (connection, _):
                 must_not_return = identify(connection).may(MIXES_PAGES)
         except Error as error:
-            self.findings.failed[first] = error
+            self.findings.failed[first] = StoppedAnswering(error.message)
         else:
             if must_not_return and delay < _SLOW:
                 return  # it gets no second chance, so a busy machine must not be enough to fail it

@@ -13,6 +13,9 @@ Voters go on naming a leader for some seconds after it has fallen mute. So the f
 promptly. If not, an election may have done that, and the node has to lead again. On dqlite 1.18.2, that would endanger
 the data (see releases.MIXES_PAGES), so there it does not count.
 
+The check must not cost a voter. A leader that stays in service keeps the leadership if handing it over might harm it
+(see old_leader.py). Then the check neither passes nor fails.
+
 A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
 others who made the old majority make the new one. And they have to commit the change without that node.
 """
@@ -33,6 +36,7 @@ from ..status.findings import CHECK_THE_NETWORK, Findings
 from ..status.quorum import Member, majority
 from ..status.target import Target
 from .leadership_round import LONG_REST, SHORT_REST, LeadershipRound
+from .old_leader import Withheld
 
 _log = Logger(__name__)
 
@@ -45,7 +49,7 @@ class QuorumCheckStep(TransferStep):
                this is no series of checks. In a series, the leadership does not return to a better voter after each
     return_to  the better voter that gets the leadership back in the end, if there is one
     findings   what the check has shown, once it has run
-    failure    why it failed, if it did
+    failure    why it failed or was withheld, if so
     """
 
     def __init__(
@@ -138,6 +142,10 @@ def why_impossible(members: Members, node: Member) -> str:
     return "too many voters are offline, drained, or in need of a restart"
 
 
+def not_proven(node: Member, why: str) -> str:
+    return f"no quorum check ({why}), so it is not proven that the others can commit without {node.address}"
+
+
 def _loses_vote(plan: Plan, node: Member) -> int:
     """The index of the step that takes the node's vote; the number of steps if it keeps it."""
     found = (at for at, step in enumerate(plan.steps) if isinstance(step, AssignStep) and step.id == node.id)
@@ -171,10 +179,11 @@ def _better_than_last(group: Members, members: Members) -> Member | None:
 
 
 def check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
-    """Carry out the step, and say what it has proven. Raises Refused if it fails; NoLeader."""
+    """Carry out the step, and say what it has proven. Raises Refused if it fails; Withheld; NoLeader."""
     findings = step.findings
     is_in_series = step.earlier is not None
-    leadership = LeadershipRound(findings, target, listener, policy, LONG_REST if is_in_series else SHORT_REST)
+    rest = LONG_REST if is_in_series else SHORT_REST
+    leadership = LeadershipRound(findings, target, listener, policy, rest, step.node.address)
     leadership.pass_around(lambda: _best_group(step))
     if _has_succeeded(step):
         leadership.end_on_best(_best_group(step), by_class=not is_in_series)
@@ -184,24 +193,31 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
             listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")
         group = listed(_best_group(step))
         return f"quorum check passed: {group} can commit without {step.node.address}; {findings.leader} leads"
-    _log.info("the quorum check without %s has failed", step.node.address)
     # Moving back shows nothing new, and must not hide what was found.
     problems = _problems(step)
+    if leadership.withheld is not None and not problems:
+        step.failure = not_proven(step.node, leadership.withheld.message)
+        raise _with_leader(Withheld(f"not done: {step.failure}", advice=leadership.withheld.advice), findings)
+    _log.info("the quorum check without %s has failed", step.node.address)
     if not leadership.is_given_up:
         leadership.end_on_best(findings.heard)
     step.failure = (
         f"it is not proven that the other voters can commit without {step.node.address}; "
-        f"the quorum check failed: {problems}"
+        f"the quorum check failed: {problems or 'somebody else moved the leadership'}"
     )
     error = Refused(
         f"not done: {step.failure}",
         advice=f"{_advice(findings)} Keep {step.node.address} running until that is fixed. --force does it anyway.",
     )
+    raise _with_leader(error, findings)
+
+
+def _with_leader(error: Refused, findings: Findings) -> Refused:
     if findings.leader != findings.leaders[0]:
-        raise error.amended(detail=f"the leadership has moved to {findings.leader}")
+        return error.amended(detail=f"the leadership has moved to {findings.leader}")
     if findings.has_moved:
-        raise error.amended(detail=f"{findings.leader} leads again")
-    raise error
+        return error.amended(detail=f"{findings.leader} leads again")
+    return error
 
 
 def _best_group(step: QuorumCheckStep) -> Sequence[str]:
@@ -231,7 +247,7 @@ def _problems(step: QuorumCheckStep) -> str:
     for leader in able:
         if leader in findings.heard:
             found += [f"{one} gets no messages from {leader}" for one in able if one not in findings.heard[leader]]
-    return joined(*found) or "somebody else moved the leadership"
+    return joined(*found)
 
 
 def _advice(findings: Findings) -> str:
@@ -247,6 +263,8 @@ def check_all(voters: Sequence[str], target: Target, listener: Listener, policy:
     """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader."""
     leadership = LeadershipRound(Findings(), target, listener, policy or Policy())
     leadership.pass_around(lambda: voters)
+    if withheld := leadership.withheld:
+        listener.caveat(f"it is not proven that all voters can commit: {withheld.message}. {withheld.advice}")
     if not leadership.is_given_up:
         leadership.end_on_best(voters)
     return leadership.findings

@@ -29,11 +29,13 @@ from ..status.node import Node, View
 from ..status.observer import Observer
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
+from .old_leader import Withheld
 from .transfer_guards import is_stuck, must_not_lead_again
 
 _log = Logger(__name__)
 
 _ATTEMPTS = 5
+_LOCKED = 15.0  # seconds that a new leader may keep all writers waiting, even with a --wait that is meant for a reboot
 
 # Why an attempt may fail, apart from LeaderElsewhere.
 _NODE_UNFIT = (AdministrationFailed, Refused)  # the chosen node cannot take over
@@ -120,11 +122,11 @@ def _needs_restart(node: Node) -> Refused:
 
 
 def consequence(leader: str, network: Network) -> str:
-    """What it means for transactions, and for the data, if the node at `leader` loses the leadership."""
-    if must_not_lead_again(leader, network):  # the same release also damages data (see releases.MIXES_PAGES)
+    """What it means for transactions if the node at `leader` loses the leadership."""
+    if must_not_lead_again(leader, network):
         return (
-            f"transactions that are open on {leader} stay open: restart it before it leads again, or dqlite 1.18.2 may "
-            "hide or damage data"
+            f"transactions that are open on {leader} stay open (dqlite 1.18.2). If a write transaction stays on that "
+            "node, restart it before it leads again"
         )
     return f"transactions that are open on {leader} are rolled back"
 
@@ -170,7 +172,7 @@ class _Move:
         network = self._target.network
         databases = known_databases(self._plan.view, network, self._policy)
         leader = self._try_until_moved()
-        if is_stuck(leader, databases, network, self._listener):
+        if is_stuck(leader, databases, network, self._listener, min(self._target.wait, _LOCKED)):
             return self._move_on_from(leader), None
         known = [gap for gap in self._gaps if gap is not None]
         if len(known) < len(self._gaps):
@@ -199,7 +201,7 @@ class _Move:
             if next_leader is None or attempt == _ATTEMPTS:
                 break
             self._report_retry(problem, next_leader)
-            plan = TransferPlan(view, view.leader, next_leader)
+            plan = TransferPlan(view, view.leader, next_leader, may_stay=plan.may_stay)
             if plan.is_done:
                 self._gaps.append(None)
                 return next_leader.address
@@ -212,6 +214,8 @@ class _Move:
         """Returns the error, if another attempt may help against it."""
         try:
             self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
+        except Withheld:
+            raise
         except LeaderElsewhere as error:
             self._gaps.append(error.gap)
             return error

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from enum import Enum, auto
 
 from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, set_mark
 from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
-from ...driver.quirks.write_lock import take_write_lock
+from ...driver.quirks.write_lock import take_write_lock, when_unlocked
 from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
@@ -17,7 +18,15 @@ from ..status.kept_connections import borrow
 from ..status.node import View
 
 _CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
-_WRITERS = 5.0  # seconds for running write transactions to end
+WRITERS = 5.0  # seconds for running write transactions to end
+
+
+class Lock(Enum):
+    """What came of asking for the write lock."""
+
+    TAKEN = auto()
+    CONTENDED = auto()  # others have committed, but never left it to us
+    BLOCKED = auto()  # nothing was committed all the time
 
 
 def release_of(address: str, network: Network) -> Releases | None:
@@ -45,35 +54,48 @@ def database_to_lock(view: View, network: Network, policy: Policy) -> str:
 
 
 @contextmanager
-def between_writes(leader: str, database: str, network: Network, listener: Listener) -> Iterator[None]:
+def between_writes(leader: str, database: str, network: Network, listener: Listener) -> Iterator[bool]:
     """Enter when no write transaction runs in `database`, or after some seconds. Without a database, enter at once.
 
     We take the write lock ourselves, and keep it during the transfer. So no transaction is rolled back halfway, and no
     commit is left in doubt. Never fails: the transfer can do without the lock.
+
+    Yields whether one transaction has blocked the database all the time. Not for dqlite 1.18.2 (see old_leader.py).
     """
+    lock = None
     with ExitStack() as stack:
         if database:
             with suppress(DatabaseError):
                 connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
-                keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
                 connection.open(database)
-                if not _gets_write_lock(connection, _WRITERS):
-                    listener.notice(f"a write transaction in {database!r} has not ended within {_WRITERS:g} s")
-                elif keeps_transactions:
-                    connection.exec("ROLLBACK")  # or our own transaction would stay open on that node
-        yield
+                lock = ask_for_lock(connection, WRITERS)
+                if lock is not Lock.TAKEN:
+                    listener.notice(f"a write transaction in {database!r} has not ended within {WRITERS:g} s")
+        yield lock is Lock.BLOCKED
 
 
-def _gets_write_lock(connection: Connection, seconds: float) -> bool:
-    """Returns False if others have held it all the time. Raises DatabaseError."""
+def ask_for_lock(connection: Connection, seconds: float) -> Lock:
+    """Try for so long to begin a write transaction. Raises DatabaseError."""
+    connection.timeout = max(connection.timeout, seconds)
+    version = None
     try:
+        version = data_version(connection)
         take_write_lock(connection, seconds)
     except Busy:
-        return False
-    return True
+        return Lock.BLOCKED if data_version(connection) == version else Lock.CONTENDED
+    except ConnectionDropped:
+        raise
+    except NoAnswer:
+        return Lock.BLOCKED  # a node with a busy timeout of its own lets us wait instead of refusing
+    return Lock.TAKEN
 
 
-def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: Listener) -> bool:
+def data_version(connection: Connection) -> object:
+    """A value that changes when another connection commits. Raises DatabaseError."""
+    return when_unlocked(connection, lambda: connection.query("PRAGMA data_version").fetchall())
+
+
+def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: Listener, wait: float = 0.0) -> bool:
     """Whether a new leader serves nobody, although it has the whole --timeout. Then it is marked for a restart.
 
     A node whose client has died in the middle of a result still votes and wins elections (see
@@ -83,7 +105,8 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
         1.18.2        that one database stays locked, or the node closes each connection that opens it
         from 1.18.3   it answers no query, in any database
 
-    `databases`: those that are known to exist. To open another one would create it.
+    `databases`: those that are known to exist. To open another one would create it. `wait`: the seconds that a lock
+    may last, if that is more. It may be that of a new transaction, and then the next transfer would crash the node.
     """
     release = release_of(leader, network)
     if release is None or not release.may(HANGS_ON_CUT_RESULTS):
@@ -94,7 +117,7 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
     for _ in range(_CONNECTIONS):
         try:
             if release.may(KEEPS_TRANSACTIONS):
-                has_failed = any(_stays_locked(leader, database, network) for database in databases)
+                has_failed = any(_stays_locked(leader, database, network, wait) for database in databases)
             else:
                 has_failed = _leaves_a_query_unanswered(leader, databases[0], network)
         except ConnectionDropped:
@@ -107,14 +130,14 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
     return _mark_if_it_leads(leader, network)
 
 
-def _stays_locked(leader: str, database: str, network: Network) -> bool:
+def _stays_locked(leader: str, database: str, network: Network, wait: float) -> bool:
     """Raises DatabaseError."""
     with network.connect(leader) as connection:
         connection.open(database)
-        if not _gets_write_lock(connection, network.timeout):
-            return True
-        connection.exec("ROLLBACK")
-        return False
+        lock = ask_for_lock(connection, max(network.timeout, wait))
+        if lock is Lock.TAKEN:
+            connection.exec("ROLLBACK")
+        return lock is Lock.BLOCKED
 
 
 def _leaves_a_query_unanswered(leader: str, database: str, network: Network) -> bool:

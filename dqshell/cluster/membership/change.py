@@ -10,6 +10,7 @@ from ...errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partl
 from ...system.log import Logger
 from ...wording import joined, listed
 from ..leadership import transfer
+from ..leadership.old_leader import Withheld
 from ..leadership.quorum_check import QuorumCheckStep, check_without
 from ..planning.choice import best_leader
 from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
@@ -34,7 +35,7 @@ def carry_out(
     note: Callable[[str], object] = str,
 ) -> bool:
     """Do all steps. Each may take `target.wait` seconds, or longer if nodes that were asked in time take longer to
-    answer. The listener hears about each step. Returns False if a quorum check failed, and `force` went on without it.
+    answer. The listener hears about each step. Returns False if a quorum check was withheld, or failed under `force`.
     `note` gets each step as it was really done, because another node than the planned one may take the leadership.
 
     Raises Refused before the first step if it has become dangerous (unless `force`), and PartlyDone before a later one;
@@ -69,7 +70,7 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
 
 
 class _StepRunner:
-    """Carries out the steps of one plan. `is_proven`: False once a quorum check has failed."""
+    """Carries out the steps of one plan. `is_proven`: False once a quorum check has not passed."""
 
     def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool) -> None:
         self._target = target
@@ -94,6 +95,10 @@ class _StepRunner:
     def _check_quorum(self, step: QuorumCheckStep) -> str:
         try:
             return check_without(step, self._target, self._listener, self._policy)
+        except Withheld as error:
+            if self._policy.needs_proof:
+                raise error.amended(advice=f"{error.advice} --no-proof goes on without the check.") from None
+            self._listener.caveat(f"{step.failure}. {error.advice}")
         except Refused as error:
             if not self._force:
                 raise
@@ -124,6 +129,8 @@ class _StepRunner:
         # If the planned node has failed since, any other voter will do.
         is_able = any(one.id == step.id and one.role == VOTER and one.online for one in view.members())
         planned = transfer.plan(view, step.address if is_able else None, policy=self._policy)
+        if step.is_optional:
+            planned.may_stay = [view.leader.address]
         try:
             leader, _ = transfer.move(
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, one_election=True

@@ -25,6 +25,11 @@ def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
     return policy.existing
 
 
+def all_known_databases(view: View, network: Network, policy: Policy) -> list[str]:
+    """The same, but the one in the settings does not hide the others."""
+    return list(dict.fromkeys([*known_databases(view, network, policy), *_vouched_for(view, network, policy)]))
+
+
 def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
     if not policy.database:
         return _vouched_for(view, network, policy)

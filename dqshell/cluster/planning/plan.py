@@ -99,11 +99,12 @@ class AddStep:
 
 @dataclass(eq=False)
 class TransferStep:
-    """Move the leadership from the member `source` to another voter."""
+    """Move the leadership from the member `source` to another voter. `is_optional`: not if that may harm it."""
 
     id: int
     address: str
     source: int
+    is_optional: bool = False
 
     def __str__(self) -> str:
         return f"move the leadership to {self.address}"
@@ -191,6 +192,12 @@ class Plan:
     def next_leaders(self) -> list[str]:
         """The addresses of the nodes that get the leadership, in turn. Each one costs an election."""
         return [address for step in self.steps if isinstance(step, TransferStep) for address in step.next_leaders]
+
+    @property
+    def former_leaders(self) -> list[str]:
+        """The addresses of the nodes that hand the leadership over, in turn."""
+        leaders = [member.address for member in self.before if member.leads] + self.next_leaders
+        return leaders[:-1]
 
     def takes_vote_of(self, node: Member) -> bool:
         return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)

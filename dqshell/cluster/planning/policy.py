@@ -24,6 +24,7 @@ class Policy:
     database        the application's database according to the settings, which need not exist; or ""
     existing        the databases that may be opened (see known_databases.py); None until they are looked up
     awaits_writes   let a running write transaction end before the leadership moves
+    needs_proof     refuse a change if its quorum check is withheld to spare the leader
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
     """
@@ -36,6 +37,7 @@ class Policy:
     awaits_writes: bool = True
     awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)
+    needs_proof: bool = False
     _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the product for names takes a query
 
     def members(self, view: View) -> list[Member]:

@@ -87,7 +87,10 @@ def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, 
     if voters == 1:
         return f"{problem}. End it. If its client is gone, restart {leader}"
     if kind.may(KEEPS_TRANSACTIONS):
-        return f"{problem}, and may hide rows that are committed. Transfer the leadership, then restart {leader}"
+        return (
+            f"{problem}, and may hide rows that are committed. End it, or restart {leader}. Do not transfer the "
+            "leadership: on dqlite 1.18.2, that may crash the node"
+        )
     problem += ". End it, or transfer the leadership: that rolls it back"
     if kind.may(HANGS_ON_CUT_RESULTS):
         problem += f". If its client is gone, restart {leader} before it leads again"

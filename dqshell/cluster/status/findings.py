@@ -19,6 +19,12 @@ def likely_causes(voter: str) -> str:
     )
 
 
+class StoppedAnswering(Error):
+    """A node has given up the leadership, and has not answered since."""
+
+    advice = "Wait until that node answers again, or restart it."
+
+
 @dataclass
 class Findings:
     """What passing the leadership around has shown, by address.
@@ -49,6 +55,8 @@ class Findings:
     def failure(self, address: str) -> str:
         """What happened to a node that has `failed`."""
         error = self.failed[address]
+        if isinstance(error, StoppedAnswering):
+            return f"{address} has not answered since it lost the leadership ({error.reason})"
         if isinstance(error, AdministrationFailed):
             return f"{address} could not take the leadership"  # the server's own text adds nothing
         return f"{address} could not take the leadership ({error.reason})"

@@ -46,8 +46,8 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
 
     The result says "can go down" only if the other voters were shown to commit without NODE. If NODE stays a voter,
     that takes a quorum check, which makes enough of the other voters the leader in turn. If the check fails, the
-    exit code is 7. It is skipped with --no-proof, and in a script without --yes; the result then says "not proven".
-    With `-f json`, the key "proven" tells whether the node can go down.
+    exit code is 7. It is skipped with --no-proof, in a script without --yes, and if it might harm the leader; the
+    result then says "not proven". With `-f json`, the key "proven" tells whether the node can go down.
 
     Before an unattended reboot, use --strict. It refuses while any other member is down, drained, offline or
     evacuated, and if the quorum check is not possible. Of several machines that ask at once, at most one succeeds.
@@ -63,6 +63,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     operator = call.operator()
     if strict and operator.force:
         raise ConfigurationError("--strict and --force exclude each other")
+    operator.policy.needs_proof = strict
     view, members = operator.members()
     node = member(view, members, wanted)
     if strict:

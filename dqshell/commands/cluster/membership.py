@@ -312,7 +312,6 @@ def transfer(
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned)
     console.confirm(text)
-    operator.warn_of_damage(plan.leader.address)  # --yes skips the question
     leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
     what = (
         f"no leader for {gap:.0f} ms"

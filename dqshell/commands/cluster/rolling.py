@@ -9,6 +9,7 @@ from functools import partial
 import click
 
 from ...cluster.leadership import quorum_check
+from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer_guards import database_to_lock
 from ...cluster.maintenance.rolling.options import Options
 from ...cluster.maintenance.rolling.planner import look_at_all
@@ -16,7 +17,7 @@ from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
 from ...cluster.planning.known_databases import is_there
-from ...cluster.planning.plan import Members
+from ...cluster.planning.plan import Members, drain
 from ...cluster.readiness.catch_up import about_test_write
 from ...cluster.status.quorum import Standing
 from ...config.schema import SECONDS
@@ -92,10 +93,10 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     with ExitStack() as stack:
         if not operator.dry_run:
             stack.enter_context(only_run(members))
-        options = _options(call, checks=not no_proof)
+        options = _options(call, checks=not no_proof and _allows_checks(operator, members, named))
         rolling = RollingRestart(operator, members, named, options)
         if not (operator.dry_run and call.has_format):
-            _show_schedule(operator, rolling)
+            _show_schedule(operator, rolling, no_proof)
         if operator.dry_run:
             return _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
         _run(call, operator, rolling, members)
@@ -132,6 +133,21 @@ def _database(call: Call, operator: Operator) -> str:
     return ""
 
 
+def _allows_checks(operator: Operator, members: Members, named: list[str]) -> bool:
+    """False, with a notice, if quorum checks are needed, and the leader could not hand over safely for them."""
+    nodes = [one for one in members if not named or one.address in named]
+    if not any(quorum_check.is_needed(drain(members, one), one) for one in nodes):
+        return True
+    leaders = [one.address for one in members if one.leads]
+    lack = without_database(leaders, operator.view, operator.target.network, operator.policy)
+    if lack is not None:
+        operator.console.caveat(
+            f"no quorum checks ({lack.risk}), so it is not proven that the others can commit while a node is down. "
+            "Name the application's database with --database."
+        )
+    return lack is None
+
+
 def _options(call: Call, checks: bool) -> Options:
     values = call.values
     wait = values["wait"]
@@ -152,7 +168,7 @@ def _options(call: Call, checks: bool) -> Options:
     )
 
 
-def _show_schedule(operator: Operator, rolling: RollingRestart) -> None:
+def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) -> None:
     for number, report in enumerate(rolling.reports.values(), 1):
         role = "leader" if report.node.leads else ROLE_NAMES[report.node.role]
         heading = f"{number}. {report.called} ({role})"
@@ -168,7 +184,7 @@ def _show_schedule(operator: Operator, rolling: RollingRestart) -> None:
     operator.tell(f"each node is drained, {restart}, and it is undrained when it is {back}")
     if product := operator.target.network.product:
         operator.tell(f"{product.title} chooses the voters itself, so the later steps may change")
-    for remark in (*_about_the_cost(operator, rolling), *_about_the_limits(operator, rolling)):
+    for remark in (*_about_the_cost(operator, rolling), *_about_the_limits(operator, rolling, no_proof)):
         operator.tell(remark)
 
 
@@ -203,10 +219,10 @@ def _about_the_cost(operator: Operator, rolling: RollingRestart) -> Iterator[str
         yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
 
 
-def _about_the_limits(operator: Operator, rolling: RollingRestart) -> Iterator[str]:
+def _about_the_limits(operator: Operator, rolling: RollingRestart, no_proof: bool) -> Iterator[str]:
     drains = rolling.schedule.drains
     nodes = [rolling.reports[address].node for address in drains]
-    if not rolling.options.checks and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
+    if no_proof and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
         yield "no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down"
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
     if may_lag and operator.policy.database:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ...cluster.leadership import quorum_check
+from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequence
 from ...cluster.leadership.transfer_guards import must_not_lead_again
 from ...cluster.membership.administrator import Administrator, still_present
@@ -75,20 +76,28 @@ class Operator(Administrator):
             may_return = not must_not_lead_again(leader.address, self.target.network)
             checked = quorum_check.with_check(plan, node, may_return=may_return)
             if checked is not None:
-                return checked
+                return checked if self._has_database_for(checked, node) else plan
         self.is_proven = False
         why = declined or quorum_check.why_impossible(plan.before, node)
-        self.tell(f"no quorum check ({why}), so it is not proven that the others can commit without {node.address}")
+        self.tell(quorum_check.not_proven(node, why))
         return plan
+
+    def _has_database_for(self, checked: Plan, node: Member) -> bool:
+        """Whether the voters that hand over for the check can get the write lock that they need. If not, say so."""
+        staying = [address for address in checked.former_leaders if address != node.address]
+        lack = without_database(staying, self.view, self.target.network, self.policy)
+        if lack is not None:
+            self.is_proven = False
+            tell = self.tell if self.dry_run else self.console.caveat
+            tell(f"{quorum_check.not_proven(node, lack.risk)}. {lack.remedy}")
+        return lack is None
 
     def show_plan(self, plan: Plan) -> None:
         """Show the plan. Raises Refused if it is dangerous."""
         for line in plan.lines():
             self.tell(line)
-        leaders = [member.address for member in plan.before if member.leads] + plan.next_leaders
-        for leader in leaders[:-1]:
-            if self.dry_run or not self.warn_of_damage(leader):
-                self.tell(consequence(leader, self.target.network))
+        for leader in plan.former_leaders:
+            self.tell(consequence(leader, self.target.network))
         for member in plan.before:
             self._remark_on(member, plan)
         if plan.dangers and not self.force:
@@ -97,13 +106,6 @@ class Operator(Administrator):
         for danger in plan.dangers:
             self.console.caveat(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
-
-    def warn_of_damage(self, leader: str) -> bool:
-        """Warn if this node may damage data after it has lost the leadership. Returns whether it may."""
-        may_damage = must_not_lead_again(leader, self.target.network)
-        if may_damage:
-            self.console.caveat(consequence(leader, self.target.network))
-        return may_damage
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         if member.replaced:

@@ -29,13 +29,17 @@ class RestartMark(Enum):
     # Only earlier versions set this one, for the time of a large commit. It counts only on a node that does not lead.
     COMMITTING = 0x2D1
     LOST_COMMIT = 0x2D2
+    # A client has left something open: a query, or on dqlite 1.18.2 a transaction. A restart alone mends that.
     CUT_RESULT = 0x2D3
 
     @property
     def reason(self) -> str:
         """What happened to the node, and what may follow."""
         if self is RestartMark.CUT_RESULT:
-            return "it keeps a query whose result was cut off, and may crash after some 30 MB of writes"
+            return (
+                "it keeps a query whose result was cut off, and may crash after some 30 MB of writes; on dqlite "
+                "1.18.2, it may instead keep a transaction, and crash when that ends"
+            )
         return "it lost the leadership during a large commit, and may keep changes that the other nodes do not have"
 
 

@@ -113,8 +113,8 @@ node loses the leadership then, it keeps these pages, and damages all nodes when
 
 KEEPS_TRANSACTIONS = Releases("1.18.2", "1.18.2")
 """A node that loses the leadership keeps databases and transactions open, and goes on with them when it leads again
-(server.c, state_cb). A write transaction that was open then hides what was committed meanwhile, from everybody, and
-the node crashes when it ends."""
+(server.c, state_cb). A write transaction that was open then hides what was committed meanwhile, from everybody. Once
+the next leader has committed, the node crashes when that transaction ends, even as a follower (vfs.c, vfsShmUnlock)."""
 
 MIXES_PAGES = Releases("1.18.2", "1.18.2")
 """A write that is refused because the leadership is being transferred leaves its traces in the node's index of the WAL
@@ -127,6 +127,10 @@ FORGETS_RESULTS = Releases("", "1.18.1")
 
 RUNS_ALONE = Releases("", "1.18.2")
 """A node answers nothing else while it runs a statement."""
+
+WAITS_FOR_STATEMENTS = Releases("1.18.3", "")
+"""A node that loses the leadership answers nothing until each running statement has ended, or has rows to send
+(leader.c: sqlite3_progress_handler waits for the connection's mutex)."""
 
 ABORTS_ON_WAL = Releases("1.18.3", "1.18.4")
 """A node aborts at every start if its snapshot has a WAL, as nodes before 1.17.0 wrote it."""

@@ -72,11 +72,11 @@ def test_only_a_node_on_1_18_2_must_not_lead_again(sim, kind):
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=str)
-def test_a_transfer_holds_the_write_lock_except_where_it_would_stay_open(sim, kind):
+def test_a_transfer_holds_the_write_lock(sim, kind):
     sim.kind = kind
     sim.fail("BEGIN IMMEDIATE", BUSY, BUSY)
     with between_writes(N1, "db", sim.network, sim.told):
-        assert (sim.is_locked, sim.count("BEGIN IMMEDIATE"), len(sim.clock.pauses)) == (kind is not V1_18_2, 3, 2)
+        assert (sim.is_locked, sim.count("BEGIN IMMEDIATE"), len(sim.clock.pauses)) == (True, 3, 2)
     assert (sim.is_locked, sim.told.notices) == (False, [])
 
 
@@ -114,6 +114,8 @@ def test_an_error_of_the_transfer_is_not_swallowed_and_releases_the_lock(sim):
         (NEWEST, "SELECT 1", [CLOSES, CRASH], False),
         (V1_18_2, "BEGIN", [], False),
         (V1_18_2, "BEGIN", [BUSY] * 9, False),
+        (V1_18_2, "BEGIN", [STUCK], True),  # the node's own busy timeout is longer than we wait
+        (V1_18_2, "BEGIN", [FROZEN], False),
         (V1_18_2, "BEGIN", [DROPPED, DROPPED], False),
         (V1_18_2, "OPEN", [CLOSES], False),
         (V1_18_2, "OPEN", [CLOSES, CLOSES], True),
@@ -148,6 +150,22 @@ def test_on_1_18_2_one_database_that_stays_locked_is_enough(sim, is_locked):
     sim.connect("other").execute("BEGIN IMMEDIATE" if is_locked else "SELECT 1")
     assert is_stuck(N1, ["db", "other"], sim.network, sim.told) is is_locked
     assert (databases(sim), sim.count("ROLLBACK"), sim.clock.elapsed < 0.06) == (["db", "other"], 2 - is_locked, True)
+
+
+def test_on_1_18_2_a_leader_that_commits_for_others_is_not_stuck(sim):
+    def commit():
+        sim.sqlite.execute("INSERT INTO t VALUES (1)")
+        sim.clock.sleep(6)
+
+    sim.kind = V1_18_2
+    sim.fail("BEGIN", BUSY.but(then=commit))
+    assert not is_stuck(N1, ["db"], sim.network, sim.told)
+
+
+def test_on_1_18_2_a_long_transaction_on_the_new_leader_may_end(sim):
+    sim.kind = V1_18_2
+    sim.fail("BEGIN", BUSY.but(then=lambda: sim.clock.sleep(8)))
+    assert not is_stuck(N1, ["db"], sim.network, sim.told, wait=15)
 
 
 def test_a_newer_leader_is_asked_in_the_first_database_that_exists(sim):
@@ -234,7 +252,7 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     sim.sqlite.execute("BEGIN IMMEDIATE")
     problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))[1]
     assert (problem, N1 in problem) == (Facts("db", 5), kind in (V1_18_2, NEWEST))
-    assert ("hide" in problem) == (kind is V1_18_2)
+    assert ("hide" in problem) == ("Do not transfer" in problem) == (kind is V1_18_2)
     assert problem.lower() == Facts("transfer the leadership")
 
 

@@ -33,6 +33,7 @@ AREAS = {
             "dqshell/cluster/readiness/write_probe.py": "*",
             "dqshell/cluster/readiness/catch_up.py": "*",
             "dqshell/cluster/leadership/transfer_guards.py": "*",
+            "dqshell/cluster/leadership/old_leader.py": "*",
             "dqshell/driver/quirks/write_lock.py": "*",
             "dqshell/cluster/planning/plan.py": "* -*.__str__ -Plan.lines -_while_down",
         },

@@ -10,7 +10,7 @@ from ....errors import Cancelled, Error, PartlyDone, Refused
 from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....wording import counted, joined
-from ...leadership.quorum_check import QuorumCheckStep, is_needed, why_impossible
+from ...leadership.quorum_check import QuorumCheckStep, is_needed, not_proven, why_impossible
 from ...membership.administrator import Administrator, still_present
 from ...planning import drain_records
 from ...planning.plan import AssignStep, Members, Plan
@@ -81,10 +81,7 @@ class RollingRestart:
             self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")
         if self.options.checks and is_needed(plan, node) and not _has_check(plan):
-            self._admin.listener.warning(
-                f"no quorum check ({why_impossible(plan.before, node)}), so it is not proven that the others can "
-                f"commit without {node.address}"
-            )
+            self._admin.listener.warning(not_proven(node, why_impossible(plan.before, node)))
         try:
             turn = self._drain(node, plan, report)
         except (Refused, PartlyDone) as error:

@@ -158,4 +158,4 @@ def transfer_to_best(members: Members) -> TransferStep | None:
     best = best_leader(members)
     if best is None or best.avoided or best.drained or leader_class(best, members) >= leader_class(leader, members):
         return None
-    return TransferStep(best.id, best.address, leader.id)
+    return TransferStep(best.id, best.address, leader.id, is_optional=True)

@@ -1,0 +1,198 @@
+"""See whether a leader can hand over without harm to itself, and tell what became of it.
+
+    up to 1.18.1  it rolls back what is open
+    1.18.2        it crashes later if a write transaction is open, and mixes up pages if a write arrives meanwhile
+                  (releases.KEEPS_TRANSACTIONS and MIXES_PAGES). Neither can happen while we hold the write lock
+    from 1.18.3   it answers nothing until its running statements have ended (releases.WAITS_FOR_STATEMENTS)
+
+On 1.18.2, our lock is a write transaction, too. If we release it before the request, a waiting writer gets it. If we
+release it after the answer, the next leader may have committed already. So the node releases it: the connection with
+the lock asks for the transfer, and sends along a request that makes the node close it. Only one connection can do that,
+so all other databases must be quiet.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+
+from ...driver import Connection, Listener, Network
+from ...driver.node.cut_results import is_discarding
+from ...driver.node.restart_marker import RestartMark, set_mark
+from ...driver.quirks.releases import KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases
+from ...errors import DatabaseError, NotLeader, Refused
+from ...system.deadline import Deadline
+from ...wire import messages
+from ...wording import listed
+from ..planning.known_databases import all_known_databases
+from ..planning.policy import Policy
+from ..status.node import View
+from .transfer_guards import (
+    WRITERS,
+    Lock,
+    ask_for_lock,
+    between_writes,
+    data_version,
+    database_to_lock,
+    must_not_lead_again,
+)
+
+_QUIET = 1.0  # seconds without a commit, after which a database counts as quiet
+_TRY_LATER = "The check is possible when that has ended."
+
+
+class Withheld(Refused):
+    """A transfer that nobody needs was not requested, because it might harm the leader."""
+
+
+class _HangUp(messages.Open):
+    """OPEN with a name that has no end. A node closes the connection if it cannot decode a request (conn.c)."""
+
+    def encode_fields(self) -> bytes:
+        return b"unending"
+
+
+@dataclass(frozen=True)
+class Handing:
+    """The state in which a leader would hand over.
+
+    risk             why that might harm it; "" if nothing is known
+    remedy           what would end the risk, as advice
+    has_transaction  a write transaction would stay open on it
+    lock             on 1.18.2, the connection that holds the write lock
+    """
+
+    risk: str = ""
+    remedy: str = ""
+    has_transaction: bool = False
+    lock: Connection | None = None
+
+    def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
+        """As `connection.transfer`."""
+        if self.lock is not None:
+            connection = self.lock
+            connection.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
+        connection.transfer(server_id, timeout)
+
+
+def without_database(leaders: Sequence[str], view: View, network: Network, policy: Policy) -> Handing | None:
+    """The risk that is known in advance: one of these nodes is to hand over, and needs a lock that we cannot take."""
+    endangered = next((address for address in leaders if must_not_lead_again(address, network)), None)
+    if endangered is None or all_known_databases(view, network, policy):
+        return None
+    return _no_database(endangered)
+
+
+@contextmanager
+def preparing(view: View, release: Releases, network: Network, listener: Listener, policy: Policy) -> Iterator[Handing]:
+    """Let the writes on the leader, which runs this `release`, end. Raises NotLeader."""
+    assert view.leader is not None
+    leader = view.leader.address
+    if release.may(KEEPS_TRANSACTIONS):
+        with ExitStack() as connections:
+            yield _shut_writers_out(view, network, policy, connections)
+        return
+    database = database_to_lock(view, network, policy)
+    with between_writes(leader, database, network, listener) as is_blocked:
+        danger = f"{leader} stops answering if it hands over during a statement"
+        if release.may(WAITS_FOR_STATEMENTS) and is_blocked:
+            yield Handing(f"{danger}, and a long write in {database!r} may still be running", _TRY_LATER)
+        elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
+            yield Handing(f"{danger}, and the interrupted query is still running", _TRY_LATER)
+        else:
+            yield Handing()
+
+
+def _shut_writers_out(view: View, network: Network, policy: Policy, connections: ExitStack) -> Handing:
+    assert view.leader is not None
+    leader = view.leader.address
+    # A new connection may be what ends a leader that has an old reader (see releases.DIES_OF_READERS).
+    if view.leader.restart_reason:
+        return Handing(_unlocked(leader, "it is marked for a restart"), f"Restart {leader} to allow the check.")
+    if is_discarding():
+        return Handing(_unlocked(leader, "the interrupted query is still running"), _TRY_LATER)
+    databases = all_known_databases(view, network, policy)
+    if not databases:
+        return _no_database(leader)
+    try:
+        opened = {database: connections.enter_context(network.connect(leader)) for database in databases}
+        for database, connection in opened.items():
+            connection.open(database)
+        return _lock_all(leader, opened)
+    except DatabaseError as error:
+        connections.close()  # or a lock of ours would be the transaction that stays
+        if isinstance(error, NotLeader):
+            raise
+        return Handing(
+            _unlocked(leader, f"the request for that has failed: {error.message}"),
+            "The check is possible when that succeeds.",
+        )
+
+
+def _lock_all(leader: str, opened: dict[str, Connection]) -> Handing:
+    """Wait for the writers of each database, and keep the lock of the one that is in use. Raises DatabaseError."""
+    versions = {}
+    if len(opened) > 1:
+        versions = {database: data_version(connection) for database, connection in opened.items()}
+        Deadline(_QUIET).pause(_QUIET)
+    deadline = Deadline(WRITERS)
+    locked: list[Connection] = []
+    for database, connection in opened.items():
+        if ask_for_lock(connection, deadline.left) is not Lock.TAKEN:
+            _release(locked)
+            return Handing(_unlocked(leader, f"a transaction in {database!r} holds that"), _TRY_LATER, True)
+        locked.append(connection)
+    in_use = [database for database, version in versions.items() if data_version(opened[database]) != version]
+    kept = opened[in_use[0]] if in_use else locked[0]
+    _release([connection for connection in locked if connection is not kept])
+    if len(in_use) > 1:
+        why = f"that covers only one of {listed([repr(database) for database in in_use])}, which are in use"
+        return Handing(_unlocked(leader, why), "The check is possible when only one database gets writes.", lock=kept)
+    return Handing(lock=kept)
+
+
+def _release(locked: Sequence[Connection]) -> None:
+    for connection in locked:
+        connection.exec("ROLLBACK")
+
+
+def _unlocked(leader: str, why: str) -> str:
+    return f"on dqlite 1.18.2, {leader} hands over safely only under the write lock, and {why}"
+
+
+def _no_database(leader: str) -> Handing:
+    return Handing(
+        _unlocked(leader, "no database is known"), "To allow the check, name the database in DQSHELL_DATABASE."
+    )
+
+
+def report_kept_writes(old: str, handing: Handing, network: Network, listener: Listener) -> None:
+    """Warn if a node on 1.18.2 has handed over at a risk. If it surely keeps a transaction, mark it for a restart."""
+    if handing.has_transaction:
+        listener.warning(
+            f"a write transaction stays open on {old}. On dqlite 1.18.2, that node may crash when the transaction "
+            f"ends, and hides or damages data if it leads again. Restart {old} now"
+        )
+        try:
+            with network.connect(old) as connection:
+                set_mark(connection, RestartMark.CUT_RESULT)
+        except DatabaseError as error:
+            listener.warning(f"{old} could not be marked for a restart: {error.message}")
+    elif handing.risk:
+        listener.warning(
+            f"{handing.risk}. If a write was running, that node may crash, or damage data. Restart it before it leads "
+            "again"
+        )
+
+
+def report_silence(old: str, network: Network, listener: Listener) -> None:
+    """Warn if a node that has left the request for a transfer unanswered answers nothing else either."""
+    try:
+        with network.connect(old) as connection:
+            connection.leader()
+    except DatabaseError:
+        listener.warning(
+            f"{old} has not answered since it was asked to hand over, so the cluster lacks its vote. It is probably "
+            "busy with a long statement. Wait until that ends, or restart the node, which may need kill -9"
+        )
