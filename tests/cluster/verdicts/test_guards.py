@@ -253,7 +253,7 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))[1]
     assert (problem, N1 in problem) == (Facts("db", 5), kind in (V1_18_2, NEWEST))
     assert ("hide" in problem) == ("Do not transfer" in problem) == (kind is V1_18_2)
-    assert problem.lower() == Facts("transfer the leadership")
+    assert problem == Facts(f"restart {N1}" if kind is V1_18_2 else "transfer the leadership")
 
 
 @pytest.mark.parametrize(("database", "readonly"), [("missing", False), ("db", True)])
