@@ -154,6 +154,8 @@ def in_words(checked: Checked) -> Iterator[str]:
     health = checked.health
     yield health.summary
     yield from (f"problem: {text}" for text in health.problems)
+    if health.hint:
+        yield f"hint: {health.hint}"
     yield from (f"warning: {text}" for text in health.warnings)
     yield from (f"not checked: {text}" for text in checked.unchecked)
     if checked.proof is not None and len(checked.proof.heard) > 1:

@@ -11,7 +11,7 @@ from ..cluster.status.lookup import look_at_all, look_briefly
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import role_name
-from ..errors import NoLeader, Unavailable
+from ..errors import NoLeader
 from ..output.console import Cell, Console
 from ..system.shell_command import shell_command
 
@@ -112,6 +112,8 @@ def _below_the_table(view: View, with_releases: bool) -> Iterator[str]:
             yield f"{node.address}: {node.drain_marker}"
         if node.restart_reason:
             yield f"{node.address}: must be restarted: {node.restart_reason}"
+    if view.leader is not None and view.about_silence:  # without a leader, the error says it
+        yield view.about_silence
     if not with_releases:
         return
     for release, addresses in view.releases.items():
@@ -133,9 +135,7 @@ def _no_leader(view: View) -> NoLeader:
     if view.voters and not view.majority_answers:
         advice = f"To get a majority, {for_a_majority(view)}."
     elif not any(node.is_online for node in view.nodes):
-        # The advice of these errors concerns the way to the nodes, which is right if any node answers.
-        errors = [node.error for node in view.nodes if isinstance(node.error, Unavailable)]
-        advice = next((error.advice for error in errors if error.advice), None)
+        advice = view.how_to_connect
     return NoLeader(why_no_leader(view), advice=advice)
 
 

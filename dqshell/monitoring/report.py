@@ -138,6 +138,8 @@ class Report:
         if health.problems or health.warnings or findings.unchecked:
             yield ""
         yield from [f"- problem: {_escaped(problem)}" for problem in health.problems]
+        if health.hint:
+            yield f"- hint: {_escaped(health.hint)}"
         yield from [f"- warning: {_escaped(warning)}" for warning in health.warnings]
         yield from [f"- not checked: {_escaped(reason)}" for reason in findings.unchecked]
 

@@ -113,7 +113,10 @@ def _leader_part(view: View) -> StyleAndTextTuples:
     if view.leader is not None:
         return [(f"{_BAR}.leader", f" leader {safe(view.leader.address)}{_latency(view.leader)} ")]
     if view.unreached_leader is not None:
-        return [(_BAD, f" cannot reach leader {safe(view.unreached_leader.address)} ")]
+        address = safe(view.unreached_leader.address)
+        if view.has_busy_leader:
+            return [(_BAD, f" leader {address} is busy or frozen ")]
+        return [(_BAD, f" cannot reach leader {address} ")]
     return [(_BAD, " no leader ")]
 
 

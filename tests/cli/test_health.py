@@ -115,10 +115,10 @@ def test_failures_are_told_one_after_the_other(fresh_cluster: ClusterFactory) ->
     assert health(cluster, "--require-leader", "-q")[1] == 3, "it may claim to lead, but no majority says so"
     wait_until(lambda: health(cluster)[1] == 3, "a leader without a majority does not step down")
     stdout, _ = health(cluster)
-    missing = " and ".join(cluster.addresses[number - 1] for number in sorted([first, second]))
+    stopped, frozen = cluster.addresses[first - 1], cluster.addresses[second - 1]
     assert stdout.splitlines()[:2] == [
         "no quorum: 3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back",
-        Facts("problem", "no leader", f"start {missing}"),
+        Facts("problem", "no leader", f"start {stopped}.", f"{frozen} accepts connections", "busy or frozen"),
     ]
     assert f"problem: {cluster.addresses[second - 1]} does not answer: handshake: no answer within 2 s" in stdout
     script = dqshell("-s", cluster.addresses[leader - 1], "--timeout", "1", "demo", ".health", ".print never")

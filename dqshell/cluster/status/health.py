@@ -7,7 +7,7 @@ from itertools import zip_longest
 
 from ...driver import STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
-from ...driver.routing.no_leader import ELECTION, if_lost, nobody_elected
+from ...driver.routing.no_leader import ELECTION, nobody_elected
 from ...system.shell_command import shell_command
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
 from .findings import Findings
@@ -24,6 +24,7 @@ class Health:
 
     `leader`: the address of a node that says it leads. `is_confirmed`: whether a majority of the voters agrees.
     `named_leader`: the leader that a majority names, even if this machine cannot reach it.
+    `hint`: what to do about silent nodes, unless a problem says that; or "".
     """
 
     def __init__(
@@ -42,6 +43,7 @@ class Health:
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
         self.standing = _standing(view, proof)
+        self.hint = _hint(view)
         self._numbers = _numbers(view, self.standing)
         self._may_have_quorum = self.standing.works or _quorum_is_unknown(view)
         self._is_known = view.authority is not None
@@ -134,6 +136,8 @@ def _lacks_tunnels(view: View) -> bool:
 
 def _numbers(view: View, standing: Standing) -> str:
     """The votes, and what they mean. It says "NO QUORUM" only if that is certain."""
+    if view.has_busy_leader:
+        return f"{standing.counts}: the leader is busy or frozen"
     if view.unreached_leader is not None:
         return f"{standing.counts}: this machine cannot reach the leader"
     if _lacks_tunnels(view):
@@ -192,6 +196,12 @@ def _leadership_problem(view: View, leaderless: float) -> Remark | None:
     return None
 
 
+def _hint(view: View) -> str:
+    if not any(node.is_online for node in view.nodes):
+        return view.how_to_connect if view.about_silence else ""
+    return view.about_silence if view.majority_answers and view.unreached_leader is None else ""
+
+
 def _node_problem(node: Node, view: View, max_latency: float | None, has_own_cluster: bool) -> str:
     """What is wrong with a node, as the part of a sentence after its address; "" if nothing is.
 
@@ -234,7 +244,7 @@ def nobody_leads(view: View, seconds: float) -> str:
     lists = {node.address: node.members for node in view.voters if node.is_online}
     return (
         f"there has been no leader for {seconds:.0f} s or longer, though {standing.online} of {standing.voters} voters "
-        f"answer. {nobody_elected([node.address for node in view.voters], lists)}"
+        f"answer. {nobody_elected([node.address for node in view.voters], lists, view.absent(view.voters))}"
     )
 
 
@@ -243,7 +253,7 @@ def for_a_majority(view: View) -> str:
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
         remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
-        return f"start {' and '.join(down)}. {if_lost(down, remaining)}"
+        return view.absent(view.voters).how_to_get_back(remaining)
     recover = shell_command("dqshell", "recover")
     return f"run `{recover}` to form a new cluster, because too many voters have lost their data"
 

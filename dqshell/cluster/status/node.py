@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING
 from ...driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
 from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
-from ...driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
+from ...driver.routing.absent import Absent
+from ...driver.routing.no_leader import how_to_reach, only_unlisted, otherwise, out_of_reach
 from ...driver.transport.via import Via
-from ...errors import Error, InterfaceError, NoLeader
+from ...errors import Error, InterfaceError, NoLeader, Unavailable
 from .naming import SELF, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
 from .this_machine import configured_address, is_on_this_machine
@@ -202,6 +203,29 @@ class View:
         found = {kind: [node.address for node in members if node.release is kind] for kind in KINDS}
         return {kind: addresses for kind, addresses in found.items() if addresses}
 
+    def absent(self, nodes: Iterable[Node]) -> Absent:
+        """Those of these nodes that do not answer, but may come back."""
+        return Absent({node.address: node.error for node in nodes if node.error and not node.is_replaced}, self.via)
+
+    @property
+    def has_busy_leader(self) -> bool:
+        """Whether the `unreached_leader` accepts connections."""
+        leader = self.unreached_leader
+        return leader is not None and bool(self.absent([leader]).busy)
+
+    @property
+    def about_silence(self) -> str:
+        """The advice for members that may be busy or frozen; "" if there is none."""
+        return self.absent(self._listed).about_silence()
+
+    @property
+    def how_to_connect(self) -> str:
+        """The advice if no node answers, so that the way to them may be wrong; "" if there is none."""
+        for node in self.nodes:
+            if isinstance(node.error, Unavailable) and node.error.advice:
+                return f"{node.error.advice} {otherwise(self.about_silence)}".rstrip()
+        return self.about_silence
+
     def followers(self, leader: Node) -> int:
         """How many voters name this node as the leader, itself included."""
         return sum(node.named_leader == leader.address for node in self.voters)
@@ -211,11 +235,12 @@ class View:
         leader = self.unreached_leader
         if leader is None:
             return None
+        absent = self.absent(self._listed)
         if unlisted := self._unlisted_follower(leader):
             message = only_unlisted(unlisted.address, leader.address)
         else:
-            message = out_of_reach(leader.address, self.followers(leader), len(self.voters))
-        return NoLeader(message, self.report(), self.tunnels_needed or how_to_reach(leader.address))
+            message = out_of_reach(leader.address, self.followers(leader), len(self.voters), absent)
+        return NoLeader(message, self.report(), self.tunnels_needed or how_to_reach(leader.address, absent))
 
     @property
     def no_members(self) -> str:

@@ -164,6 +164,6 @@ def _check_cluster(call: Call) -> Finding:
         return Finding(OK, health.summary)
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if any(node.is_online for node in view.nodes):
-        return Finding(WARNING, str(health), more)
+        return Finding(WARNING, str(health), health.hint or more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
-    return Finding(BAD, str(health), advice)
+    return Finding(BAD, str(health), health.hint or advice)

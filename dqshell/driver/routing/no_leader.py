@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from ...errors import Error, NoLeader, Unavailable
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, Server, ServerInfo
-from ...wording import plural
 from ..transport.via import Via
+from .absent import Absent
 
 ELECTION = 12.0  # seconds; with default settings, every election has ended by then
 
@@ -72,11 +72,18 @@ class FailedSearch:
             advice = self._advice_for_connecting()
         return NoLeader(f"{headline}: {tally}", report, advice)
 
+    def _absent(self, addresses: Iterable[str]) -> Absent:
+        verdicts = {address: self._verdicts.get(address) for address in addresses if address not in self._answers}
+        return Absent({address: verdict.error if verdict else None for address, verdict in verdicts.items()}, self._via)
+
     def _advice_for_connecting(self) -> str:
+        silence = self._absent(self._verdicts).about_silence()
         for verdict in self._verdicts.values():
             if verdict and isinstance(verdict.error, Unavailable) and verdict.error.advice:
-                return verdict.error.advice
-        return "Check that the nodes are running, and that this machine can reach them." if self._voters else ""
+                return f"{verdict.error.advice} {otherwise(silence)}".rstrip()
+        if silence or not self._voters:
+            return silence
+        return "Check that the nodes are running, and that this machine can reach them."
 
     def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
         """The error for a leader that others name, but that does not answer us; None if there is none."""
@@ -84,28 +91,30 @@ class FailedSearch:
         leaders = {address: verdict.leader.address for address, verdict in self._answers.items() if verdict.leader}
         unreached = {address: leader for address, leader in leaders.items() if leader and leader not in self._answers}
         named_by_voters = [leader for address, leader in unreached.items() if address in self._voters]
+        absent = self._absent(self._verdicts)
         if named_by_voters:
             leader = max(named_by_voters, key=named_by_voters.count)
-            message = out_of_reach(leader, named_by_voters.count(leader), len(self._voters))
+            message = out_of_reach(leader, named_by_voters.count(leader), len(self._voters), absent)
         elif unreached and leaders.keys().isdisjoint(members):
             address, leader = next(iter(unreached.items()))
             message = only_unlisted(address, leader)
         else:
             return None
-        return NoLeader(message, report, self._via.advice(members, leaders) or how_to_reach(leader))
+        return NoLeader(message, report, self._via.advice(members, leaders) or how_to_reach(leader, absent))
 
     def _count_voters(self, seconds: float) -> tuple[str, str]:
         """How many voters answered, and what would help; "" if that is unknown."""
         voters = self._voters
         if not voters:
             return f"{len(self._answers)} of {len(self._verdicts)} known nodes answered", ""
+        absent = self._absent(voters)
         # A voter lists its members. If the node at its address lists none, it is a different node.
         present = [address for address in voters if address in self._answers and address in self._lists]
         if 2 * len(present) > len(voters):
             text = f"{len(present)} of {len(voters)} voters answered: a majority, which has not elected a leader yet"
             if seconds < ELECTION:
                 return text, ""
-            return text, nobody_elected(voters, {address: self._lists[address] for address in present})
+            return text, nobody_elected(voters, {address: self._lists[address] for address in present}, absent)
 
         text = f"{len(voters) - len(present)} of {len(voters)} voters unreachable: no majority"
         down = [address for address in voters if address not in self._answers]
@@ -114,7 +123,7 @@ class FailedSearch:
         remaining = [
             one.address for one in self._members if one.address in self._answers and one.address in self._lists
         ]
-        return text, f"Start {' and '.join(down)}. {if_lost(down, remaining)}."
+        return text, _as_sentence(absent.how_to_get_back(remaining))
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
@@ -133,7 +142,9 @@ def _is_voter(address: str, members: Sequence[ServerInfo]) -> bool:
     return any(member.address == address and member.role == VOTER for member in members)
 
 
-def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInfo]]) -> str:
+def nobody_elected(
+    voters: Sequence[str], lists: Mapping[str, Sequence[ServerInfo]], absent: Absent | None = None
+) -> str:
     """Why a majority of these voters elects no leader, and what helps. `lists` are by answering node.
 
     A node votes only if its own list has it as a voter, and only a leader updates that list.
@@ -149,24 +160,26 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
         )
     cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
     if 2 * len(unaware) < len(voters):
+        if absent is not None and absent.silent:
+            return f"{cause} {_as_sentence(absent.how_to_get_back())}"
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
     recover = shell_command("dqshell", "recover")
     return f"{cause} A restart does not help. Stop the nodes, and run `{recover}` on their directories."
 
 
-def if_lost(down: Sequence[str], remaining: Sequence[str]) -> str:
-    """The alternative to starting these voters. `remaining` are the members that answer."""
-    directory = [] if GIVEN.values.get("cluster") else ["DATA_DIR"]  # -C finds an application's directory
-    recover = shell_command("dqshell", "recover", "--keep", ",".join(remaining) or "NODE,NODE", *directory)
-    return (
-        f"If {plural(len(down), 'it is', 'they are')} lost for good, stop {' and '.join(remaining) or 'the others'}, "
-        f"and run `{recover}` on {'its machine' if len(remaining) == 1 else 'one of their machines'}. The last changes "
-        "may be lost"
-    )
+def otherwise(silence: str) -> str:
+    """The advice about silent nodes, to follow that about the transport: a server of another kind is silent, too."""
+    return f"Otherwise, {silence}" if silence else ""
 
 
-def out_of_reach(leader: str, naming: int, voters: int) -> str:
+def _as_sentence(advice: str) -> str:
+    return f"{advice[0].upper()}{advice[1:]}."
+
+
+def out_of_reach(leader: str, naming: int, voters: int, absent: Absent) -> str:
     """Say that so many voters name a leader that does not answer us."""
+    if leader in absent.busy:
+        return f"{leader} leads according to {naming} of {voters} voters, but does not answer"
     return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
 
 
@@ -175,9 +188,12 @@ def only_unlisted(address: str, leader: str) -> str:
     return f"{address} says that {leader} leads, but this machine reaches no member at its own address"
 
 
-def how_to_reach(leader: str) -> str:
-    """Advice for a leader that is out of reach."""
+def how_to_reach(leader: str, absent: Absent) -> str:
+    """Advice for a leader that does not answer us."""
+    if leader in absent.accepting:
+        return absent.about_silence()
+    doubt = " It may also be busy or frozen." if leader in absent.silent else ""
     return (
         f"Check the route and the firewall from here to {leader}, use a tunnel (--via), or run dqshell on one of the "
-        "nodes. If it has only just failed, the others notice that within seconds."
+        f"nodes. If it has only just failed, the others notice that within seconds.{doubt}"
     )

@@ -28,6 +28,10 @@ _log = Logger(__name__)
 Dial = Callable[[str, float], Stream]
 
 
+class NotAccepted(OSError):
+    """The cause of an error if a connection was neither accepted nor refused in time."""
+
+
 @dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text
 class Tls:
     """The client's certificate (`cert` and `key`), and which servers to trust (`ca` or `pin`). All are optional.
@@ -106,17 +110,19 @@ def connect(address: str, deadline: float) -> socket.socket:
     else:
         candidates = _resolve(address, deadline)
     reason = "no address"
+    cause = None
     for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
         try:
             sock = _connect_socket(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
         except TimeoutError:
             reason = "timed out"
+            cause = NotAccepted()
         except OSError as error:
             reason = reason_of(error)
         else:
             _log.debug("connected to %s", address)
             return sock
-    raise NodeUnreachable(f"cannot connect: {reason}", node=address)
+    raise NodeUnreachable(f"cannot connect: {reason}", node=address) from cause
 
 
 def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:

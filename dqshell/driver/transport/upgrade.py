@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from time import monotonic
 
-from ...errors import NodeUnreachable, reason_of
+from ...errors import NoAnswer, NodeUnreachable, reason_of
 from ...system.log import Logger
 from .certificate import visible
 from .stream import Stream
@@ -149,7 +149,7 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
         body = _read_body(stream, _body_length(head, int(status[1])), deadline)
         return int(status[1]), status[2].decode("latin-1"), body.decode("utf-8", "replace")
     except TimeoutError:
-        raise NodeUnreachable("HTTP: no answer to the upgrade", node=address) from None
+        raise NodeUnreachable("HTTP: no answer to the upgrade", node=address) from NoAnswer("timed out")
     except OSError as error:
         problem = reason_of(error)
         raise NodeUnreachable(

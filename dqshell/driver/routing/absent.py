@@ -1,0 +1,104 @@
+"""Tell a node that is down from one that is busy or frozen, and say what brings each back.
+
+A machine accepts connections for its node even while that does nothing else. Such a node has its data and its vote, so
+it must be neither started nor left out by `recover`.
+
+    what happened                                the node is
+    the connection was refused, or closed        down
+    it was accepted, and nothing came            busy or frozen
+    the same through a tunnel, or during TLS     that, or out of reach: a tunnel accepts every connection, and TLS needs
+                                                 large packets
+    we stopped waiting before a step had failed  not known to be down
+    connecting timed out                         probably down; but only 128 connections can wait for a busy node
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ...errors import ConnectionDropped, Error, NoAnswer, TimedOut
+from ...system.shell_command import GIVEN, shell_command
+from ...wording import plural
+from ..transport.dial import NotAccepted
+from ..transport.via import Via
+
+
+class Absent:
+    """The nodes that do not answer. `errors` has the reason for each address, or None if it is still being asked.
+
+    Each is either `down` or `silent`. Of the silent ones, `accepting` are known to have accepted the connection, and for
+    the `busy` ones, the network cannot be the cause.
+    """
+
+    def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
+        self._via = via
+        self.down: list[str] = []
+        self.silent: list[str] = []
+        self.accepting: list[str] = []
+        self.busy: list[str] = []
+        self._unreached: list[str] = []  # those of `down` whose machine has not said so
+        for address, error in errors.items():
+            cause = None if error is None else error.__cause__
+            if isinstance(cause, (NotAccepted, ConnectionDropped)):
+                self.down.append(address)
+                self._unreached.append(address)
+            elif error is None or isinstance(cause, TimedOut):
+                self.silent.append(address)
+            elif isinstance(cause, (NoAnswer, TimeoutError)):
+                self.silent.append(address)
+                self.accepting.append(address)
+                if isinstance(cause, NoAnswer) and address not in via.routes:
+                    self.busy.append(address)
+            else:
+                self.down.append(address)
+
+    def about_silence(self) -> str:
+        """What the silent nodes are, and what helps, in whole sentences; "" if there is none."""
+        if not self.silent:
+            return ""
+        count, names = len(self.silent), " and ".join(self.silent)
+        if self.busy == self.silent:
+            verbs = plural(count, "accepts connections, but is", "accept connections, but are")
+            state = f"{names} {verbs} busy or frozen."
+        else:
+            state = f"{names} may be busy, frozen or out of reach.{self._about_tunnels(self.silent)}"
+        return (
+            f"{state} A busy node answers again when its query ends; do not repeat that query. If you cannot wait, "
+            f"restart {plural(count, 'the node', 'these nodes')}, with kill -9 if necessary."
+        )
+
+    def how_to_get_back(self, remaining: Sequence[str] | None = None) -> str:
+        """The advice for all of them, without a capital and a full stop. With the `remaining` members, which answer,
+        it includes the last resort."""
+        steps = []
+        if self.down:
+            steps.append(f"start {' and '.join(self.down)}.{self._about_tunnels(self.down)}")
+        else:
+            steps.append(f"wait for the silent {plural(len(self.silent), 'voter', 'voters')}.")
+        if self.silent:
+            steps.append(self.about_silence())
+        if self._unreached:
+            steps.append(
+                f"If {' or '.join(self._unreached)} is running already, it is cut off, or has long been busy or "
+                "frozen: check the network, or restart it."
+            )
+        if remaining is not None and not self.silent:
+            steps.append(_if_lost(self.down, remaining))
+        return " ".join(steps).removesuffix(".")
+
+    def _about_tunnels(self, addresses: Sequence[str]) -> str:
+        ends = [self._via.routes[address] for address in addresses if address in self._via.routes]
+        if not ends:
+            return ""
+        return f" Check the {plural(len(ends), 'tunnel', 'tunnels')} at {' and '.join(ends)} first."
+
+
+def _if_lost(down: Sequence[str], remaining: Sequence[str]) -> str:
+    """The alternative to starting these voters. `remaining` are the members that answer."""
+    directory = [] if GIVEN.values.get("cluster") else ["DATA_DIR"]  # -C finds an application's directory
+    recover = shell_command("dqshell", "recover", "--keep", ",".join(remaining) or "NODE,NODE", *directory)
+    return (
+        f"If {plural(len(down), 'it is', 'they are')} lost for good, stop {' and '.join(remaining) or 'the others'}, "
+        f"and run `{recover}` on {'its machine' if len(remaining) == 1 else 'one of their machines'}. The last changes "
+        "may be lost"
+    )
