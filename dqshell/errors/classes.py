@@ -130,7 +130,7 @@ class Interrupted(OperationalError):
 
 # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
-GOES_ON = "the node may go on running it, and answer nothing until it has finished or is restarted"
+GOES_ON = "the node may go on running it, and up to dqlite 1.18.2 answer nothing until it has finished or is restarted"
 
 
 def interrupted(

@@ -287,10 +287,7 @@ class Console(Listener):
         self._tell_at_once(level, line)
 
     def urgent_notice(self, message: str) -> None:
-        if self._verbosity.quiet or self.shows_progress:  # the status line says the same
-            self.tell("notice", message, shown=False)
-        else:
-            self._tell_at_once("notice", message)
+        self._tell_at_once("notice", message)
 
     def _tell_at_once(self, level: str, line: str) -> None:
         self.tell(level, line, shown=False)
@@ -374,7 +371,7 @@ class Console(Listener):
         return can_rewrite and not self._verbosity.quiet and not self._verbosity.as_json
 
     def waiting(self, message: str) -> None:
-        self._show_wait(message, " (Ctrl-C cancels)")
+        self._show_wait(message, " (Ctrl-C stops waiting)")
 
     def discarding(self, message: str) -> None:
         self._show_wait(message, "")

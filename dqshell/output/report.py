@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ..errors import Effect, Error, Outcome, ProgrammingError, TimedOut, TransactionLost, Unavailable
+from ..errors import Effect, Error, Interrupted, Outcome, ProgrammingError, TimedOut, TransactionLost, Unavailable
 from ..errors.facts import describe
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
@@ -106,7 +106,7 @@ def _needs_statement(error: Error, place: Place | None) -> bool:
         return False
     if place is not None and (place.file is not None or place.is_one_of_many):
         return True
-    return not error.survives and not _is_about_transaction(error)
+    return not error.survives and not isinstance(error, Interrupted) and not _is_about_transaction(error)
 
 
 def _how_to_resume(error: Error, place: Place) -> str:

@@ -14,11 +14,13 @@ from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.other_shells import from_mysql
+from ..driver.node.cut_results import harmless_end
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ..output.recent import RecentStatement
 from ..sql.script import DotCommand, Item, Script
 from ..sqltext.splitter import UnreadableScript
 from ..sqltext.tokens import tokens
+from ..system.deadline import Deadline
 from ..system.interrupts import note
 from ..system.shell_command import GIVEN
 from .appearance import prompt
@@ -40,6 +42,7 @@ _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
 _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
 _SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
 
+_LOOK = 0.2  # seconds between two looks at a query that delays the end
 _WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
 _WAIT_FOR_NAMES = 1.0  # the same if it names the databases of the cluster
 _WAIT_FOR_LEADER = 3.0  # seconds more if a startup command needs the leader; a silent node delays a look by one or two
@@ -57,6 +60,7 @@ class Prompt:
         self._console = console = background.console
         self._unfinished = ""  # the statement in which a command was typed
         self._is_outcome_unknown = False  # whether the outcome of the last statement is unknown
+        self._has_come_back = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
         self._is_working = False  # whether input is being run
         self._is_plain = input is None and console.environment.is_dumb
         self._editor: Editor | PlainEditor
@@ -150,6 +154,32 @@ class Prompt:
         self._console.notice(message)
 
     def _may_leave(self) -> bool:
+        """Returns False if the user stays."""
+        if self._end_transaction() and self._wait_for_query():
+            return True
+        self._interpreter.left_with = None  # the exit code given to .exit
+        return False
+
+    def _wait_for_query(self) -> bool:
+        """Keep the way back to the prompt open while a command there would end an unwanted query without harm.
+
+        Returns False if the user takes it. Somebody who then leaves again at once is not held up.
+        """
+        console = self._console
+        way_out = harmless_end()
+        if not way_out or self._has_come_back or not self._can_transfer():
+            return True
+        deadline = Deadline(self._interpreter.session.limits.discard)
+        try:
+            console.danger(f"dqshell ends when the query has ended. To end it now, press Ctrl-C, and {way_out}")
+            while harmless_end() and deadline.pause(_LOOK):
+                console.discarding(console.waits)
+        except Cancelled:
+            self._has_come_back = True
+        console.discarding("")
+        return not self._has_come_back
+
+    def _end_transaction(self) -> bool:
         """Ask what to do with an open transaction. Returns False if the user stays."""
         interpreter = self._interpreter
         environment = self._console.environment
@@ -173,7 +203,6 @@ class Prompt:
             transaction = interpreter.session.transaction
             if not (transaction.in_progress or self._is_outcome_unknown):
                 return True
-        interpreter.left_with = None  # the exit code given to .exit
         return False
 
     # Interpret what was typed.
@@ -202,6 +231,7 @@ class Prompt:
         if is_quit(text):
             return False
         self._run_typed(text)
+        self._has_come_back = False
         return True
 
     def _run_typed(self, text: str) -> None:

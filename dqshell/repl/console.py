@@ -9,7 +9,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from ..config.schema import FLAG
-from ..errors import Error
+from ..driver.node.cut_results import is_discarding
+from ..driver.quirks.releases import RUNS_ALONE
+from ..errors import GOES_ON, Error, Interrupted
 from ..output.console import Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import Place
@@ -19,6 +21,7 @@ from .pager import Pager
 
 if TYPE_CHECKING:
     from ..cluster.status.node import View
+    from ..driver import Session
     from ..render.renderer import Renderer
 
 
@@ -51,6 +54,11 @@ class PromptConsole(Console):
         self._shows_table = False  # whether that result is a table
         self._elsewhere = ""  # what a statement did, if its result is not on the screen
         self._warnings: list[str] = []  # those that wait for the end of the current result
+        self._session: Session | None = None
+
+    def attend(self, session: Session) -> None:
+        super().attend(session)
+        self._session = session
 
     def announce(self, text: str) -> None:
         """Show a text above the input line, or as soon as there is one."""
@@ -117,6 +125,8 @@ class PromptConsole(Console):
                 self._pager.write("(incomplete: leave the pager to see why)\n")
         if _STEP.search(error.advice):
             error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
+        if isinstance(error, Interrupted) and error.details == (GOES_ON,) and self._session is not None:
+            error = _for_this_release(error, self._session)
         super().error(error, place)
 
     def warning(self, message: str) -> None:
@@ -189,6 +199,19 @@ class PromptConsole(Console):
             self._pager = None
         if complaint:
             self.notice(complaint)
+
+
+def _for_this_release(error: Interrupted, session: Session) -> Error:
+    """Replace the general words about a statement that goes on by what this server does."""
+    advice = error.advice
+    if not is_discarding():  # or the background says it
+        state = ", and answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
+        advice = (
+            f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat it. Wait for its "
+            f"end, or restart that node with kill -9. {advice}"
+        ).rstrip()
+    short = Interrupted(error.reason, node=error.node, statement=error.statement, advice=advice)
+    return short.amended(*error.effects, context=error.context, partial=error.partial)
 
 
 def _in_background() -> bool:

@@ -17,6 +17,7 @@ from dqshell.driver import Session
 from dqshell.system import backlog
 from tests.aftermath.check import check, leader, running_cluster, write_pages
 from tests.cli.program import Running, dqshell, surroundings, within
+from tests.conftest import STEADY_LATENCY_MS
 from tests.driver.nodes import Notices, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -335,6 +336,25 @@ def test_the_advised_transfer_ends_an_endless_query_without_a_restart(tmp_path: 
             terminal.expect("has ended")
             assert "restart" not in terminal.text
         check(cluster, "d")
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.18.3")
+def test_leaving_keeps_the_way_to_the_transfer_open(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    servers = ",".join(fill(fresh_cluster(3, STEADY_LATENCY_MS)).addresses)
+    with Terminal("-s", servers, "--yes", "d", "-f", "list", home=tmp_path, columns=400) as terminal:
+        leave_the_pager(terminal, f"{ENDLESS};")
+        terminal.clear()
+        terminal.type(CTRL_D)
+        terminal.expect("press Ctrl-C")
+        terminal.type(CTRL_C)
+        terminal.prompt()
+        terminal.run(*re.findall("`(.*)`", terminal.text))
+        terminal.expect("the query on")
+        terminal.prompt()
+        terminal.type(CTRL_D)
+        assert (terminal.wait_for_end(), "restart" in terminal.text) == (0, False)
+    assert within("-s", servers, "health").code == 0
 
 
 @pytest.mark.slow

@@ -82,7 +82,8 @@ def test_waiting_is_shown_to_a_person_alone_and_leaves_no_trace() -> None:
     person.waiting("for a leader still")
     person.notice("found")
     assert said(person.environment.stderr) == (
-        "\r\x1b[Kfor a leader (Ctrl-C cancels)\r\x1b[Kfor a leader still (Ctrl-C cancels)\r\x1b[Knotice: found\n"
+        "\r\x1b[Kfor a leader (Ctrl-C stops waiting)\r\x1b[Kfor a leader still (Ctrl-C stops waiting)"
+        "\r\x1b[Knotice: found\n"
     )
     person.waiting("")
     assert said(person.environment.stderr) == ""

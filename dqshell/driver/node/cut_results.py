@@ -7,6 +7,9 @@ is told which node to restart.
     rows have begun to arrive      for `limits.discard` seconds
     none has arrived yet           for `limits.wait` seconds; less if the result is certainly too small to be cut
     the user works at the prompt   in a thread, without a limit. When the prompt is left, the limits above begin
+
+From 1.18.3 on, a node that loses the leadership ends a query when it next sends rows, and answers nothing until then.
+So a transfer is advised only while rows flow. Every other query ends only by itself, or by a restart.
 """
 
 from __future__ import annotations
@@ -37,7 +40,9 @@ _log = Logger(__name__)
 _QUIET = 0.5  # seconds for which discarding needs no message
 _STEP = 1.0  # seconds for each step of marking the node
 _SMALL = 2.0  # seconds to wait for a query whose result is small: only its end matters
+_STALLED = 2.0  # seconds without rows after which they no longer count as flowing
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
+_KILL = "restart that node with kill -9"
 _HARM = "The query stays open: it may keep the database locked, or crash the node later"
 
 
@@ -146,6 +151,18 @@ class _Rest:
     def _is_small(self) -> bool:
         return has_small_result(self._connection.query_sql) and not self._connection.has_sent_ahead
 
+    @property
+    def _is_flowing(self) -> bool:
+        return self._connection.is_streaming and monotonic() - self._connection.last_used < _STALLED
+
+    @property
+    def harmless_end(self) -> str:
+        """How to end the query without a restart; "" if there is no way."""
+        cleanup = self._cleanup
+        if not self._is_flowing or cleanup.goes_on_when_deposed or is_only_voter(cleanup.members):
+            return ""
+        return how_to_transfer(self._connection.address) if cleanup.members else ""
+
     def _limit(self) -> float:
         limits = self._cleanup.limits
         if not self._connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other
@@ -157,7 +174,7 @@ class _Rest:
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive."""
         is_silent = min(self._spent, monotonic() - self._connection.last_used) >= _QUIET
-        if self._failure is None and is_silent and self._cleanup.is_deposed():
+        if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
             self._failure = NoAnswer("another node has taken over")
         if self._failure is None:
             try:
@@ -188,7 +205,8 @@ class _Rest:
     def _work(self) -> None:
         node = self._connection.address
         with self._reading:
-            _tell(self._listener.notice, self._about_the_background())
+            way_out = harmless_end()  # an earlier query may rule the transfer out
+            _tell(self._listener.danger, self._about_the_background(way_out))
             while not self._is_recalled.is_set():
                 if self._discard_some():
                     self._close()
@@ -196,19 +214,25 @@ class _Rest:
                     if self._failure is None:
                         _tell(self._listener.notice, f"the query on {node} has ended")
                     return
+                if way_out and not self.harmless_end:
+                    way_out = ""
+                    _tell(
+                        self._listener.danger,
+                        f"the query sends no rows now, so a transfer would block {node}. To end it, {_KILL}",
+                    )
                 size = readable_size(self._connection.discarded)
                 _tell(self._listener.discarding, f"discarding a result of {node}: {size}, {self._spent:.0f} s")
 
-    def _about_the_background(self) -> str:
-        node, members = self._connection.address, self._cleanup.members
-        danger = "the database stays locked" if self._has_lock else "more than 30 MB of writes can crash the node"
-        cure = how_to_restart(node, members)
-        # A deposed node ends a query when it next sends rows, as long as the connection is open.
-        if self._connection.is_streaming and not (self._cleanup.goes_on_when_deposed or is_only_voter(members)):
-            cure = how_to_transfer(node)
+    def _about_the_background(self, way_out: str) -> str:
+        if self._cleanup.goes_on_when_deposed and not self._is_flowing:  # that release also runs nothing else
+            danger = "answers nothing meanwhile"
+        elif self._has_lock:
+            danger = "keeps the database locked"
+        else:
+            danger = "may crash if more than 30 MB are written meanwhile"
         return (
-            f"dqlite cannot cancel a query, so its result is discarded in the background. You can work on, but until "
-            f"it ends, {danger}. If it never ends, {cure}"
+            f"dqlite cannot cancel a query. {self._connection.address} runs it in the background, and {danger}. "
+            f"Wait for its end, or {way_out or _KILL}"
         )
 
     def recall(self) -> None:
@@ -231,10 +255,12 @@ class _Rest:
             return
         if not self._is_explained and spent >= self._cleanup.limits.wait:
             self._is_explained = True
+            way_out = self.harmless_end
             _tell(
                 self._listener.urgent_notice,
                 f"dqlite cannot cancel a query, so the rest of its result is being discarded, for at most {limit:g} s. "
-                "A second Ctrl-C or SIGTERM stops that, but then the leader needs a restart",
+                "A second Ctrl-C or SIGTERM stops that, but then the leader needs a restart"
+                + (f". To end the query without harm, {way_out} in another terminal" if way_out else ""),
             )
         progress = f"{readable_size(connection.discarded)}, {spent:.0f} of {limit:g} s"
         _tell(self._listener.discarding, f"discarding rows: {progress}; a second Ctrl-C costs a node restart")
@@ -273,7 +299,13 @@ class _Rest:
 
     @property
     def _cure(self) -> str:
-        restart = how_to_restart(self._connection.address, self._cleanup.members)
+        node = self._connection.address
+        # A transfer blocks a node that is still computing. On 1.18.2, it crashes one that has a write transaction.
+        is_computing = not (self._connection.is_streaming if self._failure else self._is_flowing)
+        if is_computing or (self._has_lock and self._cleanup.goes_on_when_deposed):
+            restart = f"restart {node}"
+        else:
+            restart = how_to_restart(node, self._cleanup.members)
         return f"{restart}. If it does not stop, use kill -9; no committed data is lost"
 
 
@@ -284,6 +316,12 @@ _in_background: set[_Rest] = set()  # those of them that have a thread
 def is_discarding() -> bool:
     """Whether a result is being discarded."""
     return bool(_unfinished)
+
+
+def harmless_end() -> str:
+    """How to end all queries in the background without a restart; "" if there is none, or no way."""
+    ways = {rest.harmless_end for rest in list(_in_background)}
+    return ways.pop() if len(ways) == 1 else ""
 
 
 def finish_discarding() -> None:

@@ -9,7 +9,7 @@ from ...wire.messages import ServerInfo
 
 
 class Listener:
-    """Receives messages other than results. This base class logs warnings, and ignores the rest."""
+    """Receives messages other than results. This base class logs warnings and dangers, and ignores the rest."""
 
     works_on = False
     """Whether a person is waiting to type more, so that unwanted results are discarded in the background."""
@@ -30,9 +30,16 @@ class Listener:
         """A notice that data may be lost, left out or altered. `--quiet` does not hide it."""
         self.notice(message)
 
+    def danger(self, message: str) -> None:
+        """A notice that a node may crash or be damaged. Nothing hides it: whoever takes no notices gets a warning."""
+        if getattr(self.notice, "__func__", None) is Listener.notice:
+            self.warning(message)
+        else:
+            self.caveat(message)
+
     def urgent_notice(self, message: str) -> None:
-        """A notice that must not wait for the reader of the results, because a node waits for us."""
-        self.notice(message)
+        """A `danger` that must not wait for the reader of the results, because a node waits for us."""
+        self.danger(message)
 
     def detail(self, message: str) -> None:
         """A detail for `--verbose`: which nodes were asked, or what was retried."""

@@ -74,7 +74,7 @@ def test_a_result_without_an_end_is_cut_off_and_its_node_is_marked(sim, session,
     sim.down = set() if is_reachable else {N1}
     close_during_result(sim, session, FOR_EVER)
     assert (sim.was_cut, sim.clock.elapsed, is_marked(sim)) == (True, 30, is_reachable)
-    assert sim.told.warnings == [Facts("cut off", "30 s", "transfer", f"restart {N1}")]
+    assert sim.told.warnings == [Facts("cut off", "30 s", f"To end it, restart {N1}")]
 
 
 @pytest.mark.parametrize(
@@ -280,7 +280,7 @@ def test_at_the_prompt_the_rest_is_read_in_the_background_without_a_limit(sim, s
     assert (sim.clock.elapsed < 1, is_discarding()) == (True, True)
     threads.run_for(1)
     assert (sim.was_cut, is_discarding(), sim.told.warnings) == (False, False, [])
-    assert (sim.told.notices[1:], sim.told.waits[-2:]) == ([Facts(N1, "has ended")], [Facts("discarding", N1), ""])
+    assert (sim.told.notices[2:], sim.told.waits[-2:]) == ([Facts(N1, "has ended")], [Facts("discarding", N1), ""])
 
 
 @pytest.mark.parametrize(
@@ -297,7 +297,14 @@ def test_the_prompt_names_the_danger_and_the_cure(sim, threads, kind, voters, pa
     interrupt(sim, sim.session(begin), MANY_ROWS, 1, END, pages=pages)
     threads.run_for(1)
     [notice] = sim.told.notices
-    assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), needs_restart, voters > 1)
+    assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), needs_restart, not needs_restart)
+
+
+def test_the_advice_to_transfer_is_taken_back_when_the_rows_stop(sim, session, threads):
+    sim.told.works_on = True
+    interrupt(sim, session, MANY_ROWS, 5, END, pages=1)
+    threads.run_for(1)
+    assert sim.told.notices == [Facts("transfer"), Facts("no rows", "would block", "restart")]
 
 
 @pytest.mark.parametrize(("seconds", "is_cut"), [(29, False), (FOR_EVER, True)])

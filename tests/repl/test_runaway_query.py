@@ -1,0 +1,31 @@
+"""Ctrl-C during a query without rows gets one short message, whose advice ends the query."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cli.test_silent_nodes import ENDLESS
+from tests.conftest import server_version
+from tests.facts import Facts
+from tests.repl.terminal import CTRL_C, ENTER, Terminal
+
+
+@pytest.mark.slow
+def test_the_message_fits_the_release(fresh_cluster, tmp_path) -> None:
+    node = fresh_cluster(1)
+    with Terminal("-s", node.addresses[0], "--timeout", "2", "--yes", "d", home=tmp_path, columns=80) as terminal:
+        terminal.run("CREATE TABLE t (n);")
+        terminal.type(f"{ENDLESS};{ENTER}")
+        terminal.expect("(Ctrl-C stops waiting)")
+        terminal.type(CTRL_C)
+        terminal.expect("-9")
+        terminal.prompt()
+        lines = terminal.text[terminal.text.index("error:") : terminal.text.index("-9")].splitlines()
+        message = " ".join(" ".join(lines).split())
+        assert (len(lines) <= 4, message) == (True, Facts("cannot cancel", "restart that node"))
+        assert (terminal.text.count("cannot cancel"), "transfer" in terminal.text) == (1, False)
+        assert ("nothing meanwhile" in message) == (server_version() < (1, 18, 3))
+        node.kill(1)
+        node.start(1)
+        terminal.run("SELECT 'it works ' || 'again';")
+        terminal.expect("it works again")
