@@ -24,7 +24,7 @@ from typing import BinaryIO
 
 from ..cluster.status.target import Target
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
-from ..driver.node.crashes import may_ask_another, suspected
+from ..driver.node.crashes import during_copy, may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
@@ -42,6 +42,7 @@ from ..errors import (
     Error,
     Interrupted,
     LeadershipLost,
+    NoAnswer,
     NotLeader,
     OutcomeUnknown,
     ProgrammingError,
@@ -87,6 +88,7 @@ class CopyOptions:
 
     def __post_init__(self) -> None:
         self.followers = Followers(self.listener)
+        self.sizes: dict[str, int] = {}  # the bytes of each database, as far as a node has told them
 
 
 def dump(
@@ -255,6 +257,8 @@ class _Copy:
                 raise no_database(connection, database)
             # A leader refuses DUMP during a checkpoint. A VACUUM may come next, so each attempt chooses the way anew.
             return when_unlocked(connection, lambda: self._attempt(must_lead, unsafe, rows_to, has_it))
+        except NoAnswer as error:
+            raise during_copy(error, self._options.sizes.get(database)) from None
         except OSError as error:
             raise cannot("write", str(self._files[0].name), error) from None
         finally:
@@ -281,7 +285,9 @@ class _Copy:
     def _is_confused(self) -> bool:
         """Whether the node would answer with another database, whose name begins in the same way."""
         question = self._database, self._connection.address, self._network
-        return may_confuse(*question) and found_by(*question) != self._database
+        if not may_confuse(*question, self._preparing):
+            return False
+        return found_by(*question, preparing=self._preparing) != self._database
 
     def _refusal_of_sql(self) -> Failure | None:
         """Why the node runs no query; None if it does, and so leads. Raises Busy."""
@@ -351,6 +357,7 @@ class _Copy:
         main = self._files[0]
         with _reading(leader):
             shape = Shape.of(leader)
+            self._options.sizes[self._database] = shape.pages * shape.page_size
             if shape.is_large and not shape.may_await_checkpoint:
                 return None
             has_pages = sends_pages(leader)
@@ -410,6 +417,7 @@ class _Copy:
             elif hasattr(event, "size"):  # the next file begins
                 if len(sizes) == len(files):
                     raise Error(f"{connection.address} sent more files than a database has")
+                self._options.sizes[self._database] = sum(sizes) + event.size
                 if not sizes:
                     self._begun()
                 file = files[len(sizes)]

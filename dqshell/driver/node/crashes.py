@@ -7,8 +7,10 @@ BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of row
 
 from __future__ import annotations
 
-from ...errors import Error, ReadCutOff
+from ...errors import ConnectionDropped, Error, NoAnswer, ReadCutOff
 from ...system.shell_command import shell_command
+
+LARGE_COPY = 1 << 24  # bytes; a smaller copy takes a node only milliseconds, and little memory
 
 
 def may_ask_another(error: Error) -> bool:
@@ -16,10 +18,24 @@ def may_ask_another(error: Error) -> bool:
     return not error.may_have_crashed
 
 
+def during_copy(error: Error, size: int | None) -> Error:
+    """The error of a node that had just answered, and was then asked for a copy of `size` bytes (None if unknown).
+
+    A node makes the copy in memory, and does nothing else meanwhile. So silence during a large one counts as a crash.
+    """
+    is_silent = isinstance(error, NoAnswer) and not isinstance(error, ConnectionDropped)
+    if is_silent and (size is None or size >= LARGE_COPY):
+        return error.amended(may_have_crashed=True)
+    return error
+
+
 def suspected(request: str, error: Error) -> ReadCutOff:
     """The error to report if `may_ask_another` forbids going on with a `request` that changes nothing."""
+    harm = "may have crashed the node, so no other node was asked"
+    if isinstance(error, NoAnswer):
+        harm = "may have stalled the node, so no other node was asked"
     verdict = ReadCutOff(
-        f"{error.message}; {request} may have crashed the node, so no other node was asked",
+        f"{error.message}; {request} {harm}",
         node=error.node,
         advice=f"Nothing was changed. Check with `{shell_command('dqshell', 'nodes')}` whether the node runs. "
         "If not, read its log before you try again.",

@@ -7,6 +7,9 @@ whole database into the server's memory if it does. So we ask a follower, and re
 Servers on which DUMP may crash get none. There, we open the name on the leader, and a database to which nothing was
 ever written counts as missing. It costs that node one page. The same is done on all servers with a name for which the
 configuration or an earlier run vouches.
+
+A node that stays silent is making the copy, so the name exists. But if a real copy follows, a second node would then be
+busy at the same time. So with `preparing`, we wait that many seconds for the node, and ask no other if it stays silent.
 """
 
 from __future__ import annotations
@@ -15,11 +18,11 @@ from binascii import crc32
 from collections.abc import Sequence
 from contextlib import closing
 
-from ...errors import Abandoned, ConnectionLost, DatabaseError, Interrupted, NotSent, ProgrammingError
+from ...errors import Abandoned, ConnectionLost, DatabaseError, Interrupted, NoAnswer, NotSent, ProgrammingError
 from ...system.deadline import Deadline
 from ...wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from ..node.connection import Connection
-from ..node.crashes import may_ask_another, suspected
+from ..node.crashes import during_copy, may_ask_another, suspected
 from ..quirks.refusals import SEVERAL_DATABASES
 from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, MIXES_DATABASES, Releases, identify
 from .cluster_cache import Databases
@@ -47,13 +50,14 @@ def look_up(
     known: Databases,
     listener: Listener,
     kind: Releases | None = None,
+    preparing: float = 0.0,
 ) -> str:
     """As `find`, but no node makes a copy if `known` vouches for the name. Adds what it has found to `known`."""
     was_seen = database in known.surely_there(members)
-    if was_seen or (database in known.vouched and not may_confuse(database, leader, network)):
+    if was_seen or (database in known.vouched and not may_confuse(database, leader, network, preparing)):
         name = database if _has_content(database, leader, network, known, listener) else ""
     else:
-        name = find(database, leader, members, network, kind)
+        name = find(database, leader, members, network, kind, preparing)
     if name and not was_seen:
         known.add(name, members)
     return name
@@ -80,24 +84,31 @@ def _has_content(database: str, leader: str, network: Network, known: Databases,
     return False
 
 
-def may_confuse(database: str, address: str, network: Network) -> bool:
+def may_confuse(database: str, address: str, network: Network, preparing: float = 0.0) -> bool:
     """Whether a node may take the name for that of another database. Raises DatabaseError.
 
     It is asked for a shorter name. So only a server that compares the beginnings of names makes a copy for this.
     """
-    with closing(_Copies(address, network)) as copies:
+    with closing(_Copies(address, network, preparing)) as copies:
         if not identify(copies.connect()).may(COMPARES_BEGINNINGS):
             return False
         try:
             return bool(copies.content(database[:-1]))
         except (ConnectionLost, NotSent, Interrupted, Abandoned):
             raise
-        except DatabaseError:  # it is busy with a copy, or has failed to make one
+        except DatabaseError as error:  # it is busy with a copy, or has failed to make one
+            if preparing and isinstance(error, NoAnswer):
+                raise
             return True
 
 
 def find(
-    database: str, leader: str, members: Sequence[ServerInfo], network: Network, kind: Releases | None = None
+    database: str,
+    leader: str,
+    members: Sequence[ServerInfo],
+    network: Network,
+    kind: Releases | None = None,
+    preparing: float = 0.0,
 ) -> str:
     """The name of the database that the cluster would open for this name; "" if it would create one.
 
@@ -110,21 +121,21 @@ def find(
     # One follower that answers is enough. A stand-by is best, because no commit waits for it.
     for member in sorted(followers, key=lambda member: member.role != STANDBY):
         try:
-            if name := found_by(database, member.address, network):
+            if name := found_by(database, member.address, network, preparing=preparing):
                 return name
             break
         except DatabaseError as error:
             if not may_ask_another(error):
                 raise
-    return found_by(database, leader, network, leads=True)
+    return found_by(database, leader, network, leads=True, preparing=preparing)
 
 
-def found_by(database: str, address: str, network: Network, leads: bool = False) -> str:
+def found_by(database: str, address: str, network: Network, leads: bool = False, preparing: float = 0.0) -> str:
     """The name of the database that one node would open for this name, as for `find`. Raises DatabaseError.
 
     A follower on which DUMP may crash is not asked.
     """
-    with closing(_Copies(address, network)) as copies:
+    with closing(_Copies(address, network, preparing)) as copies:
         connection = copies.connect()
         kind = identify(connection)
         try:
@@ -146,7 +157,8 @@ def found_by(database: str, address: str, network: Network, leads: bool = False)
 class _Copies:
     """Reads databases from a node with DUMP."""
 
-    def __init__(self, address: str, network: Network) -> None:
+    def __init__(self, address: str, network: Network, preparing: float = 0.0) -> None:
+        self._preparing = preparing
         self._address = address
         self._network = network
         self._connection: Connection | None = None
@@ -173,7 +185,9 @@ class _Copies:
             return database if content else ""
         except (ConnectionLost, NotSent):
             raise
-        except DatabaseError:  # no answer, or an error from servers that cannot copy the database
+        except DatabaseError as error:  # no answer, or an error from servers that cannot copy the database
+            if self._preparing and isinstance(error, NoAnswer):
+                raise during_copy(error, None) from None
             return database
 
     def content(self, database: str) -> int:
@@ -183,8 +197,10 @@ class _Copies:
         """
         checksum = size = main_size = 0
         deadline: Deadline | None = None  # set when the node begins to send
+        connection = self.connect()
+        connection.timeout = max(connection.timeout, self._preparing)
         try:
-            for event in self.connect().dump(database):
+            for event in connection.dump(database):
                 if isinstance(event, bytes):
                     checksum = crc32(event, checksum)
                     if deadline is not None and deadline.has_passed:
@@ -240,9 +256,9 @@ def apply_log(
     network = Network(connection.timeout, connection.dial)
     leader, members = connection.address, connection.cluster()
     if known is None:
-        name = find(database, leader, members, network, kind)
+        name = find(database, leader, members, network, kind, connection.timeout)
     else:
-        name = look_up(database, leader, members, network, known, listener, kind)
+        name = look_up(database, leader, members, network, known, listener, kind, connection.timeout)
     if name != database:
         return False
     connection.ask(Open(database))
