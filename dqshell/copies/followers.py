@@ -12,7 +12,7 @@ stand-by gives no such sign, and is only given the time.
 from __future__ import annotations
 
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
-from ..driver.quirks.shrinking import CHECKPOINT, Shape
+from ..driver.quirks.shrinking import CHECKPOINT, Shape, how_to_rule_out_lag
 from ..errors import Abandoned, DatabaseError, Interrupted
 from ..system.deadline import Deadline
 from ..system.interrupts import sleep
@@ -57,8 +57,9 @@ class Followers:
     def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
         """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
         if not self._deadlines:
-            self._listener.notice(
-                f"not checked: whether a follower lags behind a VACUUM of {database!r}; a copy could crash such a node"
+            self._listener.danger(
+                f"not checked: whether a follower lags behind a VACUUM of {database!r}; a copy could crash such a "
+                f"node. {how_to_rule_out_lag()}"
             )
         deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT))
         if shape.pages >= _FAR_BEYOND:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 import sqlite3
 import subprocess
 from collections.abc import Iterator
@@ -374,3 +376,35 @@ def test_our_own_commands_neither_hide_a_vacuum_nor_look_like_one(
     assert run("compare", database).code == (7 if was_vacuumed else 0)
     assert run(database, "CREATE VIRTUAL TABLE more USING fts5(text); VACUUM").code == 0
     assert run("compare", database).code == 7
+
+
+@pytest.mark.slow
+@crashing
+def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
+    fresh_cluster, launcher, free_port, database, tmp_path
+) -> None:
+    """Its line is slow, so it keeps its leader while it works through small commits. A DUMP would crash it."""
+    cluster, address = fresh_cluster(2, 200), f"127.0.0.1:{free_port}"
+    advice = shrink(cluster, database).stderr
+    [check] = re.findall(r"`dqshell (.*?)`", advice)
+    with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
+        with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
+            leader.add(3, line.address)
+            leader.assign(3, VOTER)
+        wait_until(lambda: named_leader(line.address) != "", "the node finds no leader")
+        for wire in line.wires:
+            wire.pause = 1.0
+        assert run(cluster, database, "PRAGMA user_version = 1;" * 800).code == 0
+        follow(cluster, advice)
+        done = within(*shlex.split(check), "--yes")
+        assert (done.code, done.stdout) == (6, Facts(f"{line.address} could not take the leadership")), done
+        for wire in line.wires:
+            wire.pause = 0.0
+
+
+@crashing
+def test_quiet_does_not_hide_that_a_follower_may_crash(nodes, database) -> None:
+    follow(nodes, shrink(nodes, database).stderr)
+    assert run(nodes, "health", "--prove", "--yes").code == 0
+    done = run(nodes, "-q", "compare", database)
+    assert (done.code, done.stderr) == (0, Facts("not checked", "crash", "--prove")), done

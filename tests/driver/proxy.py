@@ -10,6 +10,7 @@ import select
 import socket
 import struct
 import threading
+import time
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
@@ -46,6 +47,7 @@ class Wire:
     def __init__(self, client: socket.socket, server: socket.socket, client_port: int) -> None:
         self.passed: dict[Side, int] = {"client": 0, "server": 0}
         self.client_port = client_port
+        self.pause = 0.0  # seconds after each piece of up to 64 KB, for a slow line
         self.is_over = False
         self.is_closed = threading.Event()
         self._sockets: dict[Side, socket.socket] = {"client": client, "server": server}
@@ -78,6 +80,8 @@ class Wire:
                 for side, sock in self._sockets.items():
                     if sock in ready and not self.is_over:
                         self._pass_on(side)
+            if self.pause:
+                time.sleep(self.pause)
         with self._lock:  # `cut` may be about to send its alarm
             for sock in (*self._sockets.values(), self._alarm, self._alarmed):
                 sock.close()

@@ -55,6 +55,7 @@ class Health:
         if proof is not None:
             # Its problems begin with one for each node that has failed.
             self._problems += [Remark(*pair) for pair in zip_longest(proof.problems, proof.failed, fillvalue="")]
+        self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._drains = list(_about_drained_members(view))
         told = self.problems
         self._warnings = [remark for remark in _warnings(view, listed) if remark.text not in told]
@@ -91,7 +92,8 @@ class Health:
         return f"{self.state}: {self._numbers}"
 
     def __str__(self) -> str:
-        """One line with the first problem. It also names the drained nodes, because the numbers still count them."""
+        """One line with the first problem. It also names the drained nodes, because the numbers still count them,
+        and those that are in danger."""
         line = "; ".join([self.summary, *map(self._with_name, self._drains)])
         if not self._problems:
             return line
@@ -99,6 +101,7 @@ class Health:
         line += f"; {' '.join(first.split())}"
         if others:
             line += f" (and {len(others)} more)"
+            line += "".join(f"; {address} must be restarted" for address in self._to_restart)
         return line
 
 

@@ -58,6 +58,12 @@ def next_version(row: Sequence[object]) -> int:
     return shape.schema_version + 1
 
 
+def how_to_rule_out_lag() -> str:
+    """A node gets the leadership only if it has the whole log. Nothing else shows that without a copy."""
+    prove = shell_command("dqshell", "health", "--prove")
+    return f"Before a copy, `{prove}` shows that the voters have caught up; nothing shows that for a stand-by"
+
+
 class Shape(NamedTuple):
     """What the leader tells about a database, as far as it decides whether DUMP is safe."""
 
@@ -114,4 +120,7 @@ class Shape(NamedTuple):
             effect = f"ends auto_vacuum, and {effect}"
             script = f"{_FIXED_SIZE}; {script}"
         command = shell_command("dqshell", "sql", "--yes", "--", database, script)
-        return f"The following shell command {effect}. It leaves 4 MB of free pages:\n  {command}"
+        return (
+            f"The shell command below {effect}, on each node that has received it. A follower that lags can still "
+            f"crash. {how_to_rule_out_lag()}. The command leaves 4 MB of free pages:\n  {command}"
+        )

@@ -26,8 +26,8 @@ from ..transport.via import Via
 class Absent:
     """The nodes that do not answer. `errors` has the reason for each address, or None if it is still being asked.
 
-    Each is either `down` or `silent`. Of the silent ones, `accepting` are known to have accepted the connection, and for
-    the `busy` ones, the network cannot be the cause.
+    Each is either `down` or `silent`. Of the silent ones, `accepting` are known to have accepted the connection, and
+    for the `busy` ones, the network cannot be the cause.
     """
 
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:

@@ -110,7 +110,7 @@ class Creation:
         if only_if_risky and not risk:
             return
         if risk and self._allowed is None:
-            link.listener.notice(risk)
+            link.listener.danger(risk)
         link.listener.creates(self._database, self._allowed is None)
 
     def _run_without(self, connection: Connection, statement: Statement) -> Result | None:
