@@ -11,10 +11,11 @@ from time import monotonic
 from ...driver import Connection, Listener, Network
 from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
+from ...driver.routing.absent import NotAwaited
 from ...driver.routing.cluster_identity import is_same
 from ...driver.routing.no_leader import believed
 from ...driver.transport.dial import split_address
-from ...errors import Error, InterfaceError, NodeUnreachable, TimedOut
+from ...errors import Error, InterfaceError, NodeUnreachable
 from ...system.deadline import Deadline
 from ...system.threads import Inbox, start_thread
 from ...wire.messages import Cluster, Describe
@@ -210,8 +211,7 @@ class _Round:
 
     def _give_up_on(self, question: Question) -> None:
         address = question.node.address
-        error = NodeUnreachable(f"no answer within {monotonic() - question.begun:.1f} s", node=address)
-        error.__cause__ = TimedOut(error.reason)  # so the node is not taken to be down; see driver/routing/absent.py
+        error = NotAwaited(f"no answer within {monotonic() - question.begun:.1f} s", node=address)
         self._silence[address] = error, question
         self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
 

@@ -16,11 +16,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ...errors import ConnectionDropped, Error, NoAnswer, TimedOut
+from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable
 from ...system.shell_command import GIVEN, shell_command
 from ...wording import plural
 from ..transport.dial import NotAccepted
 from ..transport.via import Via
+
+
+class NotAwaited(NodeUnreachable):
+    """We have stopped waiting for a node, because the answers of the others were enough."""
 
 
 class Absent:
@@ -42,7 +46,7 @@ class Absent:
             if isinstance(cause, (NotAccepted, ConnectionDropped)):
                 self.down.append(address)
                 self._unreached.append(address)
-            elif error is None or isinstance(cause, TimedOut):
+            elif error is None or isinstance(error, NotAwaited):
                 self.silent.append(address)
             elif isinstance(cause, (NoAnswer, TimeoutError)):
                 self.silent.append(address)

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from ...errors import Error, NoLeader, Unavailable
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, Server, ServerInfo
 from ..transport.via import Via
-from .absent import Absent
+
+if TYPE_CHECKING:
+    from .absent import Absent
 
 ELECTION = 12.0  # seconds; with default settings, every election has ended by then
 
@@ -73,6 +76,8 @@ class FailedSearch:
         return NoLeader(f"{headline}: {tally}", report, advice)
 
     def _absent(self, addresses: Iterable[str]) -> Absent:
+        from .absent import Absent  # most searches succeed
+
         verdicts = {address: self._verdicts.get(address) for address in addresses if address not in self._answers}
         return Absent({address: verdict.error if verdict else None for address, verdict in verdicts.items()}, self._via)
 
