@@ -93,15 +93,20 @@ class OperationalError(DatabaseError):
     """Something failed that is not the statement's fault."""
 
 
+def how_to_wait(command: Callable[..., str]) -> str:
+    """The first part of the advice for Busy. `command` is `shell_command`."""
+    longer = command("dqshell", "sql", "--busy-timeout", "SECONDS")
+    return f"Another connection has an open transaction. To wait longer for it, use `{longer}`."
+
+
 class Busy(OperationalError):
     """Another writer holds the database. Servers wait only if their program has configured that."""
 
     advice: str = LateAdvice(
         lambda command: (
-            "Another connection has an open transaction. To wait longer for it, use "
-            f"`{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`. "
-            f"If its client is gone, `{command('dqshell', 'transfer')}` ends it. "
-            "On dqlite 1.18.2 and later, restart the former leader afterwards. With one voter, only a restart ends it."
+            f"{how_to_wait(command)} If its client is gone, `{command('dqshell', 'transfer')}` ends it. "
+            "From dqlite 1.18.3 on, restart the former leader afterwards. "
+            "With one voter, or on 1.18.2, restart the leader instead."
         )
     )
 
@@ -277,6 +282,7 @@ def how_to_find_out(
     """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
 
     `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
+    `is_only_voter`: or a transfer is no way for another reason, as on dqlite 1.18.2.
     """
     lead = "It was not repeated. To find out whether it was applied, run:"
     steps = [command("dqshell", "health", "--write", "--", database)]

@@ -7,6 +7,7 @@ from itertools import zip_longest
 
 from ...driver import STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
+from ...driver.quirks.releases import KEEPS_TRANSACTIONS
 from ...driver.routing.no_leader import ELECTION, nobody_elected
 from ...system.shell_command import shell_command
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
@@ -231,7 +232,8 @@ def _how_to_restart(node: Node, view: View) -> str:
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
-    if node.is_leader and len(view.voters) > 1:
+    may_crash = node.release is not None and node.release.may(KEEPS_TRANSACTIONS)  # if it hands over
+    if node.is_leader and len(view.voters) > 1 and not may_crash:
         steps.append(f"Run `{shell_command('dqshell', 'transfer')}`.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     return " ".join(steps)

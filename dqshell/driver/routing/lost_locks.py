@@ -14,16 +14,20 @@ from time import localtime, strftime, time
 from ...errors import Busy
 from ...wire.messages import ServerInfo
 from ..node.advice import how_to_transfer, is_only_voter
+from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
 
 _LONGEST = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 
 _of_this_process: dict[tuple[str, str], float] = {}  # the time of each loss, by node and database
 
 
-def how_to_release(node: str, members: Sequence[ServerInfo]) -> str:
-    if is_only_voter(members):
-        return f"restart {node}"
-    return f"{how_to_transfer(node)}. On dqlite 1.18.2, restart the node afterwards"
+def needs_restart(members: Sequence[ServerInfo], kind: Releases) -> bool:
+    """Whether only a restart ends a transaction on the leader. On dqlite 1.18.2, a transfer would crash the node."""
+    return is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS)
+
+
+def how_to_release(node: str, members: Sequence[ServerInfo], kind: Releases) -> str:
+    return f"restart {node}" if needs_restart(members, kind) else how_to_transfer(node)
 
 
 class LostLocks:
@@ -54,7 +58,9 @@ class LostLocks:
             with suppress(OSError):
                 os.unlink(self._path(node, database))
 
-    def explained(self, error: Busy, node: str | None, database: str, members: Sequence[ServerInfo]) -> Busy | None:
+    def explained(
+        self, error: Busy, node: str | None, database: str, members: Sequence[ServerInfo], kind: Releases
+    ) -> Busy | None:
         """The error with a lost connection as its likely cause; None if none was lost."""
         if node is None:
             return None
@@ -67,5 +73,5 @@ class LostLocks:
         clock = strftime("%X", localtime(lost_at))
         return error.amended(
             reason=f"{error.reason}, probably by our own connection that was lost at {clock}",
-            advice=f"{node} keeps its transaction open. To end it, {how_to_release(node, members)}.",
+            advice=f"{node} keeps its transaction open. To end it, {how_to_release(node, members, kind)}.",
         )

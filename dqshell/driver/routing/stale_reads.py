@@ -189,7 +189,7 @@ class ReadCheck:
         usual_timeout = _shorten_timeout(connection)
         try:
             if self._keeps_transactions and hides_rows(connection):
-                cure = "if it stays open, transfer the leadership if there is another voter, then restart that node"
+                cure = "if it stays open, restart that node"
                 return f"a transaction that is open on {leader} may hide what was committed since; {cure}"
             answer = connection.ask(QuerySql(0, "SELECT 1"))
         except DatabaseError as error:

@@ -22,12 +22,14 @@ from ...errors import (
     interrupted,
     unforeseen,
 )
+from ...errors.classes import how_to_wait
 from ...sqltext.statement import ROLLBACK
 from ...system.log import Logger
 from ...system.shell_command import shell_command
-from ...wire.messages import VOTER
 from ..node.connection import Connection
 from ..quirks import partial_effects
+from ..quirks.releases import KEEPS_TRANSACTIONS
+from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
 from .retry_rule import Attempts
@@ -96,14 +98,17 @@ class Settlement:
 
     def _how_to_find_out(self, node: str | None, may_arrive: bool) -> str:
         link = self._state.link
-        is_alone = sum(member.role == VOTER for member in link.members) == 1
-        return how_to_find_out(shell_command, may_arrive, link.database, node, is_alone)
+        return how_to_find_out(shell_command, may_arrive, link.database, node, needs_restart(link.members, link.kind))
 
     def _after_busy(self, verdict: Busy) -> Busy:
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict
-        return link.network.lost_locks.explained(verdict, link.address, link.database, link.members) or verdict
+        if link.kind.may(KEEPS_TRANSACTIONS):
+            cure = f"If its client is gone, restart {link.address or 'the leader'}."
+            verdict = verdict.amended(advice=f"{how_to_wait(shell_command)} {cure}")
+        lost_locks = link.network.lost_locks
+        return lost_locks.explained(verdict, link.address, link.database, link.members, link.kind) or verdict
 
     def _follow_transaction(self, verdict: DatabaseError, would_commit: bool, is_taken_back: bool) -> None:
         """Find out whether the error has ended the open transaction."""

@@ -190,9 +190,10 @@ class State:
         if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
             _log.info("%s may keep the write lock of the lost connection", connection.address)
             self.link.network.lost_locks.note(connection.address, self.link.database)
+            cure = how_to_release(connection.address, self.link.members, self.link.kind)
             self.link.listener.notice(
                 f"{connection.address} may keep the database locked, because it may not notice that this connection "
-                f"has ended. If writes fail for that reason, {how_to_release(connection.address, self.link.members)}"
+                f"has ended. If writes fail for that reason, {cure}"
             )
         if self.reads.unconfirmed and not quietly:
             self.reads.lost = f"they came from {self.link.before}, and it is too late to check that it was the leader"

@@ -20,10 +20,10 @@ from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
-from ...node.advice import is_only_voter
 from ...node.connection import Connection
 from ...routing.cluster_identity import another_cluster, half_remain, keys, shared
 from ...routing.link import Link
+from ...routing.lost_locks import needs_restart
 from ...routing.network import Limits, Listener, Network
 from ...routing.reply import ReplyTimeout
 from .token import CommitToken, Fate
@@ -57,9 +57,9 @@ class Doubts:
         """What the user should do about a transaction that stays in doubt."""
         if self._journal is None:
             link = self._link
-            is_alone = is_only_voter(link.members)
-            node = (link.address or link.before) if is_alone else None
-            by_hand = how_to_find_out(shell_command, True, self._database, node, is_alone)
+            by_restart = needs_restart(link.members, link.kind)
+            node = (link.address or link.before) if by_restart else None
+            by_hand = how_to_find_out(shell_command, True, self._database, node, by_restart)
             return f"{by_hand} If this session goes on, it finds out by itself as soon as there is a leader."
         return (
             "Do not run it again yet. To find out whether it was applied, run "

@@ -246,7 +246,9 @@ class ExactlyOnce:
         link = self._link
         advice = self.postpone() or verdict.advice
         if isinstance(obstacle, Busy):
-            by_our_lock = link.network.lost_locks.explained(obstacle, link.address, link.database, link.members)
+            by_our_lock = link.network.lost_locks.explained(
+                obstacle, link.address, link.database, link.members, link.kind
+            )
             if by_our_lock is not None:
                 obstacle = by_our_lock
                 advice = f"{advice} {obstacle.advice}"

@@ -1,0 +1,44 @@
+"""On dqlite 1.18.2, a transfer crashes a leader that has a write transaction, so no hint advises one."""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell.driver.node.restart_marker import RestartMark, set_mark
+from dqshell.errors import Busy, OutcomeUnknown
+from tests.driver.simulated import CTRL_C, N1, NEWEST, V1_18_1, V1_18_2
+
+pytestmark = pytest.mark.parametrize("kind", [V1_18_1, V1_18_2, NEWEST], ids=str)
+
+
+def check(advice, kind):
+    assert ("transfer" in advice) == (kind is not V1_18_2), advice
+    assert kind is not V1_18_2 or f"restart {N1}" in advice.lower()
+
+
+@pytest.mark.parametrize("is_ours", [False, True])
+def test_for_a_lock(sim, kind, is_ours):
+    sim.kind = kind
+    session = sim.session()
+    sim.sqlite.execute("BEGIN IMMEDIATE")
+    if is_ours:
+        sim.network.lost_locks.note(N1, "db")
+    with pytest.raises(Busy) as caught:
+        session.run("INSERT INTO t VALUES (1)")
+    check(caught.value.advice, kind)
+
+
+def test_for_a_commit_that_may_still_arrive(sim, kind):
+    sim.kind = kind
+    session = sim.session("BEGIN", "INSERT INTO t VALUES (1)")
+    sim.fail("COMMIT", CTRL_C)
+    with pytest.raises(OutcomeUnknown) as caught:
+        session.run("COMMIT")
+    check(caught.value.advice, kind)
+
+
+def test_for_a_leader_that_must_be_restarted(sim, on_sim, kind):
+    sim.kind = kind
+    with sim.network.connect(N1) as connection:
+        set_mark(connection, RestartMark.CUT_RESULT)
+    check(on_sim("health").stdout, kind)
