@@ -91,8 +91,10 @@ def _best(view: View, policy: Policy) -> Node:
             raise _needs_restart(node)
     if view.cut_off:
         raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
-    down = [node.address for node in view.voters if not node.is_online]
-    advice = f"Start {' or '.join(down)} first." if down else "Add another voter first."
+    absent = view.absent(view.voters)
+    advice = absent.about_silence() or "Add another voter first."
+    if absent.down:
+        advice = f"Start {' or '.join(absent.down)} first."
     raise Refused("no other voter answers, so the leadership cannot move", advice=advice)
 
 
@@ -104,9 +106,10 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
             advice = f"{view.product.title} chooses the voters. Name one of them, or no node."
         raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
     if not node.is_online:
+        silence = view.absent([node]).about_silence()
         raise Refused(
             f"{node.address} does not answer ({node.error}), so it cannot lead",
-            advice=f"Start {node.address} first, or name no node to choose the best voter.",
+            advice=silence or f"Start {node.address} first, or name no node to choose the best voter.",
         )
     if node in view.cut_off:
         raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=CHECK_THE_NETWORK)

@@ -45,6 +45,8 @@ def check_once_marked(admin: Administrator, node: Member) -> None:
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
     if still_present(admin.known_members(), node.id, node.address).marker is None:
         advice = "Start it, and try again. If it does not start, drain it without --strict."
+        if node.silent:
+            advice = f"{node.how_to_get_back} Or drain it without --strict."
         raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
     if not any(one.product_state and one.product_state.heartbeat for one in admin.view.nodes):
         return

@@ -83,6 +83,7 @@ class AddStep:
     id: int
     address: str
     online: bool = True
+    silent: bool = False
 
     def __str__(self) -> str:
         return f"add {self.address} as a spare, with the id {self.id:x}"
@@ -222,9 +223,9 @@ def assign(members: Members, node: Member, role: int) -> Plan:
     return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
 
 
-def add(members: Members, id: int, address: str, role: int, online: bool) -> Plan:
+def add(members: Members, id: int, address: str, role: int, online: bool, silent: bool = False) -> Plan:
     """Add a node, then give it its role."""
-    steps: list[Step] = [AddStep(id, address, online)]
+    steps: list[Step] = [AddStep(id, address, online, silent)]
     if role != SPARE:
         steps.append(AssignStep(id, address, role))
     return Plan(members, steps)

@@ -32,7 +32,7 @@ class _Cure(NamedTuple):
 
 
 def _is_down(member: Member) -> bool:
-    return not member.answers and not member.replaced
+    return not member.answers and not member.replaced and not member.silent
 
 
 def _undrained(member: Member) -> Member:
@@ -41,6 +41,9 @@ def _undrained(member: Member) -> Member:
 
 _CURES = (
     _Cure("start {}", _is_down, lambda one: one.changed(online=True)),
+    _Cure(
+        "wait for or restart {} (perhaps busy or frozen)", lambda one: one.silent, lambda one: one.changed(online=True)
+    ),
     _Cure(
         "fix the network between the leader and {}",
         lambda one: one.cut_off,
@@ -58,9 +61,11 @@ _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(
 
 def remedy(plan: Plan) -> str:
     """The fewest actions after which the plan would be safe, as advice; "" if none helps."""
-    absent = [step.address for step in plan.steps if isinstance(step, AddStep) and not step.online]
-    if absent:
-        return f"Start {' and '.join(absent)} first."
+    for step in plan.steps:
+        if isinstance(step, AddStep) and step.silent:
+            return f"{step.address} may be busy or frozen. Wait until it answers, or restart it."
+        if isinstance(step, AddStep) and not step.online:
+            return f"Start {step.address} first."
     voters = _voters_that_matter(plan)
     actions = []
     for cure in _CURES:

@@ -251,6 +251,7 @@ class View:
     def members(self) -> list[Member]:
         """The members, as plans need them."""
         cut_off = self.cut_off
+        silent = self.absent(self.nodes).silent
         return [
             Member(
                 node.id,
@@ -264,6 +265,7 @@ class View:
                 drained=node.is_drained,
                 replaced=node.is_replaced,
                 cut_off=node in cut_off,
+                silent=node.address in silent,
                 needs_restart=bool(node.restart_reason),
             )
             for node in self.nodes

@@ -31,6 +31,7 @@ class Member:
     drained_here   this user has drained it, on this machine
     replaced       it is not online, and another node runs at its address
     cut_off        it is not online, although it answers: a voter that names no leader, or another one
+    silent         it does not answer, but may be running: busy or frozen
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
     preference     its place among the preferred leaders, from 0
@@ -52,6 +53,7 @@ class Member:
     drained_here: bool = False
     replaced: bool = False
     cut_off: bool = False
+    silent: bool = False
     needs_restart: bool = False
     avoided: str = ""
     preference: int = NOT_PREFERRED
@@ -68,6 +70,13 @@ class Member:
         if self.cut_off:
             return f"{self.address} answers, but does not follow the leader"
         return f"{self.address} does not answer"
+
+    @property
+    def how_to_get_back(self) -> str:
+        """The advice for a member that does not answer."""
+        if self.silent:
+            return "It may be busy or frozen. Wait until it is back, or restart it."
+        return "Wait until it is back, or start it."
 
     @property
     def drained_by_others(self) -> bool:

@@ -110,7 +110,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     if there is not None:  # an earlier run may have ended between the two steps
         return _assign(operator, members, there, there.role if role is None else new)
     _check_that_it_is_free(newcomer, view)
-    plan = plans.add(members, number, address, new, newcomer.is_online)
+    plan = plans.add(members, number, address, new, newcomer.is_online, silent=bool(view.absent([newcomer]).silent))
     if not operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}"):
         return operator.planned(plan, node=address)
     _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))

@@ -102,7 +102,7 @@ class Planner:
         self._put_in_order(members, pending)
         node = by_address[state.order[0]]
         if not node.online:
-            raise Refused(f"not done: {node.absence}", advice="Wait until it is back, or start it.")
+            raise Refused(f"not done: {node.absence}", advice=node.how_to_get_back)
         return node, plan_drain(members, state.order, state.restarted, self._earlier_checks())
 
     def _wait_for_application(self) -> None:
@@ -201,7 +201,7 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             advice = CHECK_THE_NETWORK
         elif not member.online:
             problem = member.absence
-            advice = "Wait until it is back, or start it."
+            advice = member.how_to_get_back
         elif member.drained:
             problem = f"{member.address} is drained"
             advice = "Undrain it when it has restarted."
