@@ -48,6 +48,15 @@ def test_the_rest_is_stored_after_a_head_start_and_no_thread_stays(sim, session,
         assert result.fetchall() == ALL_ROWS
 
 
+def test_an_interrupt_is_noticed_while_stored_rows_are_read(sim, session, threads, hears):
+    result = session.run(MANY_ROWS)
+    threads.run_for(0.4)
+    assert not is_sending(sim)
+    interrupts.note()
+    with pytest.raises(Interrupted):
+        result.fetchall()
+
+
 def test_nothing_is_stored_for_a_program_that_waits_for_its_rows(sim, session, threads):
     sim.fail(MANY_ROWS, held_up(0.25, pages=1))
     pages = session.run(MANY_ROWS).pages
