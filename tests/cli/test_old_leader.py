@@ -89,8 +89,9 @@ def test_a_leader_with_an_endless_write_is_spared_by_a_check_and_reported_after_
         connection.exec("BEGIN IMMEDIATE")
         connection.foresee((QuerySql(0, ENDLESS), 0))
         try:
-            done = run(cluster, "drain", "--strict", "--yes", follower, DQSHELL_DATABASE="app")
-            assert (done.code, done.stderr) == (7, Facts("not proven", "a long write"))
+            done = run(cluster, "drain", "--yes", follower, DQSHELL_DATABASE="app")
+            assert (done.code, done.stderr) == (0, Facts("not proven", "a long write"))
+            assert run(cluster, "undrain", "--yes", follower).code == 0
             assert run(cluster, "leader").stdout == Facts(leader)
             done = run(cluster, "-q", "transfer", "--yes", "--wait", "2", "--timeout", "2", follower)
             assert done.stderr == Facts(f"{leader} has not answered", "kill -9")

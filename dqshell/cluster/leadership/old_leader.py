@@ -96,7 +96,8 @@ def preparing(view: View, release: Releases, network: Network, listener: Listene
     database = database_to_lock(view, network, policy)
     with between_writes(leader, database, network, listener) as is_blocked:
         danger = f"{leader} stops answering if it hands over during a statement"
-        if release.may(WAITS_FOR_STATEMENTS) and is_blocked:
+        # The transaction may only be idle, and a guess must not make a command refuse.
+        if release.may(WAITS_FOR_STATEMENTS) and is_blocked and not policy.needs_proof:
             yield Handing(f"{danger}, and a long write in {database!r} may still be running", _TRY_LATER)
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
             yield Handing(f"{danger}, and the interrupted query is still running", _TRY_LATER)

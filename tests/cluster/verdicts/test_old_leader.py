@@ -170,7 +170,15 @@ def test_a_newer_leader_keeps_the_leadership_while_it_is_seen_to_be_busy(scene, 
     else:
         scene.block(then=lambda: work == "many writes" and scene.write("db"))
     is_spared = kind is NEWEST and work != "many writes"
-    assert (scene.run("drain", "--strict", N3).code, len(scene.transfers)) == ((7, 0) if is_spared else (0, 1))
+    expected = (Facts("not proven"), 0) if is_spared else (Facts("can go down"), 1)
+    assert (scene.run("drain", N3).stdout, len(scene.transfers)) == expected
+
+
+def test_on_a_newer_leader_an_open_transaction_does_not_make_a_strict_drain_refuse(scene):
+    scene.know("db")
+    scene.releases[N1] = NEWEST
+    scene.block()
+    assert (scene.run("drain", "--strict", N3).code, len(scene.transfers)) == (0, 1)
 
 
 @pytest.mark.parametrize(("words", "code"), [(["transfer", N2], 0), (["drain", N3], 7)])
