@@ -20,6 +20,16 @@ def counted(number: int, noun: str) -> str:
     return f"{number:,} {plural(number, noun)}"
 
 
+def millions(number: float) -> str:
+    """An estimate of a million or more: "about 3.2 billion"."""
+    if number >= 1e15:
+        return "more than 1,000 trillion"
+    number = float(f"{number:.2g}")
+    units = ((1e12, "trillion"), (1e9, "billion"), (1e6, "million"))
+    size, unit = next((each for each in units if number >= each[0]), units[-1])
+    return f"about {number / size:g} {unit}"
+
+
 def listed(names: Sequence[str], most: int | None = None) -> str:
     """Names in a sentence: "a, b and c". If there are more than `most`: "a, b and 7 more"."""
     if most is not None and len(names) > most:

@@ -13,9 +13,7 @@ from ..errors import Error, Interrupted, NoLeader
 from ..output.console import Console
 from ..sqltext.schema import Query
 from ..sqltext.statement import Statement
-from ..wording import counted, listed
-
-_UNITS = ((1e12, "trillion"), (1e9, "billion"), (1e6, "million"))
+from ..wording import counted, listed, millions
 
 
 def ask_if_long(statement: Statement, params: Sequence[Value], session: Session, console: Console) -> None:
@@ -59,12 +57,4 @@ def _question(work: Estimate) -> str:
     if work.joined:
         tables = listed([f"{name!r} ({counted(rows, 'row')})" for name, rows in work.joined], most=8)
         what = f"combinations of rows from {tables}. Is a join condition or an index missing?"
-    return f"this may examine {_rounded(work.rows)} {what}\ndqlite cannot cancel it, and it may block the leader"
-
-
-def _rounded(number: float) -> str:
-    if number >= 1e15:
-        return "more than 1,000 trillion"
-    number = float(f"{number:.2g}")
-    size, unit = next((each for each in _UNITS if number >= each[0]), _UNITS[-1])
-    return f"about {number / size:g} {unit}"
+    return f"this may examine {millions(work.rows)} {what}\ndqlite cannot cancel it, and it may block the leader"

@@ -2,7 +2,7 @@
 
 Every loop over nodes or leaders asks here. Questions about the cluster, such as LEADER, are never suspected, nor are
 BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of rows, exactly-once writes, and
-`run_transaction`) gets one more try.
+`run_transaction`) gets one more try, if sessions/retry_rule.py allows it.
 """
 
 from __future__ import annotations

@@ -286,7 +286,8 @@ class Link:
             is_stuck = is_silent and not isinstance(error.__cause__, ConnectionDropped)
             advice = None
             if is_stuck:
-                advice = f"If the node is only slow, raise --timeout. If it is stuck, {how_to_restart(node, members)}."
+                cure = f"restart {node}" if self.kind.may(KEEPS_TRANSACTIONS) else how_to_restart(node, members)
+                advice = f"If the node is only slow, raise --timeout. If it is stuck, {cure}."
             raise NoLeader(f"{node} leads, but cannot be used: {error.message}", advice=advice) from None
 
     def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:

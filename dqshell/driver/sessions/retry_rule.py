@@ -37,7 +37,7 @@ from ...system.interrupts import sleep
 from ...system.log import Logger
 from ...wire.rows import Page
 from ...wire.values import Value
-from ...wording import listed
+from ...wording import listed, millions
 from ..node.connection import Connection
 from ..routing.link import Link
 from ..routing.network import Listener
@@ -232,9 +232,9 @@ def _why_long(statement: Statement, params: Sequence[Value], query: Query, after
     if cost is None:
         return _CANNOT_JUDGE
     if cost.rows > _FEW_ROWS:
-        tables = f" of {listed(list(dict.fromkeys(cost.tables)))}" if cost.tables else ""
+        tables = f" of {listed([repr(name) for name in dict.fromkeys(cost.tables)])}" if cost.tables else ""
         what = "combinations of rows" if len(cost.tables) > 1 else "rows"
-        return f"it examines about {cost.rows:,.0f} {what}{tables}"
+        return f"it examines {millions(cost.rows)} {what}{tables}"
     if after_changes and len(cost.tables) > 1:
         return "it combines all rows of tables that its transaction may have filled"
     return ""
