@@ -63,7 +63,8 @@ def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session: Session,
     session.run("SELECT n FROM t").fetchall()
     with pytest.raises(Outdated) as raised:
         session.confirm()
-    assert raised.value.message == Facts("transfer the leadership", "restart")
+    assert raised.value.message == Facts("restart")
+    assert "transfer" not in raised.value.message  # with the transaction open, that would crash the node
     nodes[0].is_locked = False
     session.run("SELECT n FROM t").fetchall()
     session.confirm()
