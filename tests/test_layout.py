@@ -359,13 +359,13 @@ def foreign_addresses(source: str) -> list[tuple[int, str]]:
 
 
 def test_tests_name_only_reserved_ports_and_hosts_under_invalid() -> None:
-    """Any other address may be somebody's. The tests in partitions/ have networks of their own."""
+    """Any other address may be somebody's. The tests in partitions/ and hosts/ have networks of their own."""
     tests = ROOT / "tests"
     files = {path.relative_to(tests).as_posix(): path for path in sorted(tests.rglob("*.py"))}
     demand_none(
         f"tests/{name}:{line}: {address}: name a host under .invalid, or take free_port or NOBODY of tests.addresses"
         for name, path in files.items()
-        if not name.startswith("partitions/") and name != "test_layout.py"
+        if not name.startswith(("partitions/", "hosts/")) and name != "test_layout.py"
         for line, address in foreign_addresses(path.read_text("utf-8"))
         if address not in NOT_DIALLED.get(name, "").split()
     )

@@ -1,0 +1,37 @@
+"""Each test gets new hosts, on which our package is installed. ./dev hosts runs them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.hosts.applications import Incus, Lxd, Shop
+from tests.hosts.machines import Rack
+
+
+@pytest.fixture
+def rack() -> Iterator[Rack]:
+    package = os.environ.get("DQSHELL_TEST_HOSTS") or pytest.skip("there are no hosts: run ./dev hosts")
+    with Rack(Path(package)) as rack:
+        yield rack
+        for host in rack.hosts:  # pytest shows this if the test has failed
+            log = "journalctl --no-pager --lines 25 -u 'dqshell*' -u shop -u incus -u lxd"
+            print(host.as_root(log, code=None).text)
+
+
+@pytest.fixture
+def shop(rack: Rack) -> Shop:
+    return Shop(rack.add(3))
+
+
+@pytest.fixture
+def incus(rack: Rack) -> Incus:
+    return Incus(rack.add(3))
+
+
+@pytest.fixture
+def lxd(rack: Rack) -> Lxd:
+    return Lxd(rack.add(3))
