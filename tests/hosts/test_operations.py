@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.hosts import pages
 from tests.hosts.applications import Incus, Lxd, Shop
-from tests.hosts.machines import Rack, power_on, wait_for
+from tests.hosts.machines import Done, Host, Rack, power_on, reboot, wait_for
 
 
 @pytest.mark.parametrize("kind", [Incus, Lxd])
@@ -40,4 +42,78 @@ def test_the_prompt_goes_on_when_the_machine_of_the_leader_fails(shop: Shop) -> 
         screen.wait_for(lambda: any(line.startswith("applied") for line in screen.lines), "the outcome")
     shop.acknowledged.append("typed")
     power_on(leader)
+    shop.check()
+
+
+def follow(shop: Shop, host: Host, example: str, names: dict[str, str] | None = None) -> Done:
+    """Type an example of the guide, with this cluster in place of the sandbox."""
+    names = {**{f"127.0.0.1:900{number}": f"10.0.0.{number}:9001" for number in (1, 2, 3)}, **(names or {})}
+    return host.run(f"export DQSHELL_SERVERS={shop.servers}; {pages.line('operations', example, names)}")
+
+
+def confirm(shop: Shop, host: Host, example: str, names: dict[str, str] | None = None) -> None:
+    """The same on a terminal, for an example that asks."""
+    with host.terminal() as screen:
+        screen.type(f"export DQSHELL_SERVERS={shop.servers} PS1='code $? '; ")
+        screen.type(pages.line("operations", example, names) + "\r")
+        screen.wait_for(lambda: screen.before_cursor.endswith("[y/N] "), "the question")
+        screen.type("y\r")
+        screen.wait_for(lambda: re.fullmatch(r"code \d+ ", screen.before_cursor), "the end")
+        print(*screen.lines, sep="\n")
+        assert screen.before_cursor == "code 0 "
+
+
+def test_a_drained_machine_can_go_down(shop: Shop) -> None:
+    one, two, three = shop.hosts
+    assert follow(shop, two, "dqshell nodes").out.count("|voter|") == 3
+    assert "can go down" in follow(shop, two, "-q drain --yes").out
+    one.cut_power()
+    shop.check(two, three)
+    power_on(one)
+    follow(shop, two, "-q undrain --yes")
+    confirm(shop, two, "undrain NODE library", {"NODE": one.ip, "library": shop.database})
+
+    follow(shop, two, "transfer --yes")
+    assert shop.leader() is three
+    assert follow(shop, one, "dqshell leader").out == f"{shop.address(three)}\n"
+    three.cut_power()
+    shop.check(one, two)
+
+
+def test_a_dead_node_is_replaced(shop: Shop) -> None:
+    one, two, three = shop.hosts
+    three.reinstall()
+    follow(shop, two, "-q remove --yes")
+    power_on(three)
+    shop.join(three, one)
+    follow(shop, two, "-q add --yes", {"$id": id_of(shop, three)})
+    one.cut_power()
+    shop.check(two, three)
+    power_on(one)
+    reboot(two, three)
+    shop.check()
+
+
+def id_of(shop: Shop, host: Host) -> str:
+    return re.search(r"(?i)\bid: (\d+)", host.run(f"sudo cat {shop.directory(host)}/info.yaml").out)[1]
+
+
+def test_a_fourth_machine_takes_the_place_of_the_third(rack: Rack, shop: Shop) -> None:
+    one, two, three = shop.hosts
+    [four] = rack.add()
+    shop.join(four, one)
+    wait_for(lambda: shop.roles().get(shop.address(four)) == "stand-by", "the fourth node")
+    before = shop.roles()
+    follow(shop, two, "plan remove")
+    assert shop.roles() == before
+
+    confirm(shop, two, "dqshell add 10.0.0.4", {"4711": id_of(shop, four)})
+    confirm(shop, two, "dqshell assign 10.0.0.3")
+    confirm(shop, two, "dqshell remove 10.0.0.3")
+    three.cut_power()
+    shop.hosts = [one, two, four]
+    assert shop.roles() == dict.fromkeys(map(shop.address, shop.hosts), "voter")
+    follow(shop, two, "dqshell weight")
+    assert "10" in follow(shop, one, "dqshell describe").out.strip().split("|")
+    reboot(*shop.hosts)
     shop.check()
