@@ -128,6 +128,8 @@ class Batches:
             advice = [again]
         if isinstance(cause, LoadStopped):
             advice = [f"{cause.advice} {again}"]
+        elif not self._empties and cause.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN):
+            advice.append(again)
         if self._saved:
             advice.append(f"To bring the old content back instead, run:\n  {restore_command(self._saved, database)}")
         error = Error(cause.reason, advice="\n".join(advice)).amended(context=cause.context)

@@ -63,6 +63,7 @@ class Failures:
 
         error = with_advice(error, self._executor.session, self._console, script)
         if self._in_script:
+            self._executor.session.load.stopped_by(error)
             is_command = self._position.if_interrupted is not None
             is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
             # A dot-command that is partly done must be finished first. Its error says how.

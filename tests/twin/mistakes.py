@@ -143,7 +143,8 @@ def load(words: Sequence[str], stage: Stage) -> None:
     restores = _BACKUP in words
 
     def with_dqshell(dqshell: Dqshell, _: threading.Event) -> None:
-        if dqshell.python([*_DQSHELL, *words], (0, 3, 4, 5, 7, 124)).code == 0:
+        unsettled = 1 if restores else 5  # whatever became of its last batch, a restore has failed
+        if dqshell.python([*_DQSHELL, *words], (0, 3, 4, 5, 7, 124, unsettled)).code == 0:
             stage.application.loaded["bulk"] = _ROWS
 
     def segments() -> int:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from time import monotonic
 
-from ...errors import DatabaseError, NotLeader, TimedOut
+from ...errors import DatabaseError, Error, ExitCode, NotLeader, TimedOut
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.threads import ask_all
@@ -54,6 +54,7 @@ class Load:
         self._has_warned = False
         self._failed = ""  # a leader that has failed during the load, until the cluster has recovered
         self._deadline: Deadline | None = None  # for that
+        self._has_named_cause = False
 
     @contextmanager
     def running(self, expected: int = 0) -> Iterator[None]:
@@ -68,6 +69,9 @@ class Load:
         try:
             self.add(0)
             yield
+        except Error as error:
+            self.stopped_by(error)
+            raise
         finally:
             self.is_running, self._expected = outer
 
@@ -111,15 +115,29 @@ class Load:
         has_answered = error.code is not None or isinstance(error, NotLeader)
         if self.is_running and link.address and not has_answered and link.kind.may(DIES_OF_READERS):
             self._failed, self._deadline = link.address, None
+            self._has_named_cause = False
 
     @property
     def must_wait(self) -> bool:
         return self.is_running and bool(self._failed) and self._size + self._computed > LARGE
 
+    def stopped_by(self, error: Error) -> None:
+        """If it ends before it could `wait`, as when no leader is left, the error does not name the likely cause."""
+        is_loss = error.exit_code in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN)
+        if is_loss and self.must_wait and not self._has_named_cause:
+            self._has_named_cause = True
+            self._link.listener.warning(
+                f"{self._cause}. Before you load more, bring it back, and stop the programs that read "
+                f"{self._link.database}"
+            )
+
+    @property
+    def _cause(self) -> str:
+        return f"{self._failed} has failed, possibly because of this large load"
+
     def wait(self) -> None:
         """Wait until the cluster tolerates a failure again. Raises LoadStopped after `limits.wait`, and Cancelled."""
-        link = self._link
-        cause = f"{self._failed} has failed, possibly because of this large load"
+        link, cause = self._link, self._cause
         while missing := self._missing_voters():
             if self._deadline is None:
                 self._deadline = Deadline(link.limits.wait)

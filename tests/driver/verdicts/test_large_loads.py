@@ -111,3 +111,16 @@ def test_the_pages_of_a_large_index_count(sim, on_sim, key, is_large):
     )
     done = on_sim("import", "db", "-", "--table", "old", stdin="".join(f"k{number}\n" for number in range(3000)))
     assert (done.code, done.stderr == Facts("warning", "crash")) == (0, is_large), done
+
+
+@pytest.mark.parametrize("way", ["import", "script"])
+def test_the_likely_cause_is_also_named_if_no_leader_is_left(sim, on_sim, way):
+    crash = CRASH.but(then=lambda: sim.down.update(member.address for member in sim.members))
+    if way == "import":
+        sim.fail("COMMIT", crash)
+        done = on_sim("import", "db", "-", "-q", "--table", "t", stdin="".join(f"{text}\n" for (text,) in ROWS))
+    else:
+        sim.fail(" 200'", crash)
+        done = on_sim("db", "-q", "--yes", stdin="".join(f"INSERT INTO t VALUES ('{text}');\n" for (text,) in ROWS))
+    assert done.code in (3, 5), done
+    assert done.stderr.count(f"{N1} has failed, possibly because of this large load") == 1, done
