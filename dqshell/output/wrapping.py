@@ -5,10 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from ..system.shell_command import PROGRAMS
+
 Row = tuple[str | int | float, ...]
 
 # These begin the lines that users copy.
 _COMMANDS = (
+    "  sudo ",
     "  ssh ",
     "  --via ",
     "  dqshell sql ",
@@ -18,7 +21,10 @@ _COMMANDS = (
     "  kubectl ",
 )
 # A command within a sentence, up to its end. Quoted words may contain anything.
-_OUR_COMMAND = r"\bdqshell (?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
+_WORDS = r"(?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
+# Other programs count only where a command can begin, because k8s, for example, is also a database.
+_BEGINNING = r"(?:^|(?<=`)|(?<=: )(?<!error: )(?<!notice: )(?<!warning: ))"
+_COMMAND = rf"(?:\bdqshell|{_BEGINNING}(?P<other>sudo|{'|'.join(PROGRAMS)})) {_WORDS}"
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL
 
 
@@ -33,7 +39,7 @@ def between_words(text: str, width: int) -> str:
         from textwrap import wrap
 
         indent = line[: len(line) - len(line.lstrip())] + "  "
-        glued = re.sub(_OUR_COMMAND, _glued, line)
+        glued = re.sub(_COMMAND, _glued, line)
         parts = wrap(glued, width - 1, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
         lines += [part.replace(_GLUE, " ") for part in parts]
     return "\n".join(lines)
@@ -41,7 +47,8 @@ def between_words(text: str, width: int) -> str:
 
 def _glued(command: re.Match[str]) -> str:
     """Keep a command and its options on one line. Pasted without them, it could go to another cluster."""
-    return command[0].replace(" ", _GLUE) if " -" in command[0] else command[0]
+    may_be_a_sentence = not command["other"] and " -" not in command[0]
+    return command[0] if may_be_a_sentence else command[0].replace(" ", _GLUE)
 
 
 def fitted(names: Sequence[str], rows: Sequence[Row], width: int) -> tuple[list[str], list[Row], list[str]]:

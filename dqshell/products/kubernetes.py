@@ -45,10 +45,11 @@ class _MicroK8s(Kubernetes):
     control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
 
     def service(self, directory: str) -> Service:
-        return Service("microk8s start", "microk8s stop", "microk8s stop; microk8s start")
+        start, stop = shell_command("microk8s", "start"), shell_command("microk8s", "stop")
+        return Service(start, stop, f"{stop}; {start}")
 
     def add_command(self) -> str:
-        return "microk8s add-node"
+        return shell_command("microk8s", "add-node")
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         host = address.rpartition(":")[0].strip("[]")  # it takes a bare IP address
@@ -66,7 +67,7 @@ class _Canonical(Kubernetes):
         return Service.snap("k8s")
 
     def add_command(self) -> str:
-        return "k8s get-join-token"
+        return shell_command("k8s", "get-join-token")
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         command = shell_command("dqshell", "-C", "k8sd", "inspect")

@@ -64,7 +64,7 @@ class _Family(Product):
     has_member_states = True
     takes_in_again = True
 
-    admin: ClassVar[str]  # the command for the daemon's own files
+    admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
 
     @property
     def transport(self) -> str:
@@ -81,7 +81,7 @@ class _Family(Product):
             read = shell_command("dqshell", "-C", self.name, "inspect")
             copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
             raise Absent(
-                f"{directory}: not clustered, so only `{self.admin} sql` reaches its database",
+                f"{directory}: not clustered, so only `{shell_command(*self.admin, 'sql')}` reaches its database",
                 advice=f"To read its files: {read}\n  To copy its database: {copy}",
             )
         return {"servers": ",".join(members), **member_pair(directory)}
@@ -145,7 +145,7 @@ class _Family(Product):
         )
 
     def add_command(self) -> str:
-        return f"{self.tool} cluster add NAME"
+        return shell_command(self.tool, "cluster", "add", "NAME")
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         options = ("--force", "--yes") if is_lost else ()
@@ -155,7 +155,7 @@ class _Family(Product):
         return shell_command(self.tool, "cluster", "restore", "--", name)
 
     def about_roles(self) -> str:
-        return f"Run: {self.tool} config set cluster.max_voters=N"
+        return f"Run: {shell_command(self.tool, 'config', 'set', 'cluster.max_voters=N')}"
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
         if member.is_pending:
@@ -167,7 +167,7 @@ class _Family(Product):
         return self.dqshell(self.database, f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}")
 
     def cure_for_unlisted(self, address: str) -> str:
-        return f"Run: {self.admin} cluster remove-raft-node --quiet {shell_command(address)}"
+        return f"Run: {shell_command(*self.admin, 'cluster', 'remove-raft-node', '--quiet', address)}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         newer = f"(SELECT schema, api_extensions FROM nodes WHERE id = {newest.row})"
@@ -176,7 +176,7 @@ class _Family(Product):
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         return (
             "LXD and Incus keep addresses in databases of their own, too, which are not changed",
-            f"Use `{self.admin} cluster edit` on this machine.",
+            f"Use `{shell_command(*self.admin, 'cluster', 'edit')}` on this machine.",
         )
 
     def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
@@ -216,7 +216,7 @@ class _Family(Product):
 
 
 class _Lxd(_Family):
-    admin = "lxd"
+    admin = ("lxd",)
 
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
         voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
@@ -227,7 +227,7 @@ class _Lxd(_Family):
 
 
 class _Incus(_Family):
-    admin = "incus admin"
+    admin = ("incus", "admin")
     compresses = False
 
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:

@@ -103,7 +103,7 @@ class Microcluster(Product):
         return Service.snap(self.tool)
 
     def add_command(self) -> str:
-        return f"{self.tool} cluster add NAME"
+        return shell_command(self.tool, "cluster", "add", "NAME")
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         return shell_command(*self._remove_words(), *force_if(is_lost), "--", name or "NAME")
@@ -206,18 +206,18 @@ class Microcluster(Product):
 
 class _MicroCloud(Microcluster):
     def add_command(self) -> str:
-        return "microcloud add"
+        return shell_command("microcloud", "add")
 
     def _remove_words(self) -> tuple[str, ...]:
         return "microcloud", "remove"
 
     def recover_command(self, directory: str) -> str:
-        return "microcloud cluster recover"
+        return shell_command("microcloud", "cluster", "recover")
 
 
 class _K8sd(Microcluster):
     def add_command(self) -> str:
-        return "k8s get-join-token NAME"
+        return shell_command("k8s", "get-join-token", "NAME")
 
     def _remove_words(self) -> tuple[str, ...]:
         return "k8s", "remove-node"

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 _MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertical"))
 
 # A step of errors.how_to_find_out. As a dot-command, it needs no options to reach the session's cluster and database.
-_STEP = re.compile(r"^  dqshell (transfer --away-from \S+|health --write)(?: .*)?$", re.MULTILINE)
+_STEP = re.compile(r"^  (?:sudo .*?)?dqshell\S* (transfer --away-from \S+|health --write)(?: .*)?$", re.MULTILINE)
 
 
 class PromptConsole(Console):

@@ -5,9 +5,26 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from shlex import quote
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..errors.base import LateAdvice
+
+# The other programs that we suggest, by who must run them if dqshell has needed sudo.
+_NEED_ROOT = (
+    *("apt", "apt-get", "chown", "journalctl", "snap", "ss", "systemctl"),
+    *("incus", "k8s", "k8sd", "lxc", "lxd", "microceph", "microcloud", "microk8s", "microovn"),
+)
+_USE_OUR_FILES = ("chmod", "cp", "find", "mkdir", "mv", "openssl", "rm", "sqlite3", "tar", "truncate")
+_USE_OWN_LOGIN = ("juju", "kubectl", "scp", "ssh")  # root lacks the user's credentials
+PROGRAMS = (*_NEED_ROOT, *_USE_OUR_FILES, *_USE_OWN_LOGIN)
+
+
+class Sudo(NamedTuple):
+    """How commands begin in the shell of a user who has typed sudo before dqshell."""
+
+    as_user: tuple[str, ...]  # as the one that we run as, who is not root after `sudo -u`
+    as_root: tuple[str, ...]  # with the variables that lead an application's tool to its daemon
+    dqshell: tuple[str, ...]  # with all variables that sudo would drop, and with the program itself
 
 
 class GivenOptions:
@@ -16,13 +33,15 @@ class GivenOptions:
     `values` are those of the command line's options, by name. `missing` tells which of them a command needs. It comes
     from above, where the commands are known. Both are unset in a program that uses the library.
 
-    `at_prompt` tells whether the user can type `.transfer`, which needs none of them.
+    `at_prompt` tells whether the user can type `.transfer`, which needs none of them. `sudo` tells how the user
+    has started us, and returns None if that was without sudo.
     """
 
     def __init__(self) -> None:
         self.values: dict[str, Any] = {}
         self.missing: Callable[[Mapping[str, Any], Sequence[str]], list[str]] | None = None
         self.at_prompt: Callable[[], bool] = bool
+        self.sudo: Callable[[], Sudo | None] = lambda: None
         self._depth = 0
 
     def __enter__(self) -> None:
@@ -32,7 +51,12 @@ class GivenOptions:
         """The options are forgotten when the outermost `with` ends."""
         self._depth -= 1
         if not self._depth:
-            self.values, self.missing = {}, None
+            self.forget()
+
+    def forget(self) -> None:
+        """From now on, suggested commands tell nothing about the user's cluster, files or account."""
+        self.values, self.missing = {}, None
+        self.sudo = lambda: None
 
 
 GIVEN = GivenOptions()  # one for the process, because messages are made in every layer and in every thread
@@ -44,8 +68,9 @@ def shell_command(*words: str) -> str:
     Options come first, then "--", then arguments that may be arbitrary text. "--" is left out unless one of them looks
     like an option.
 
-    A command of dqshell also gets the options that lead it to the user's cluster or files. So call this when the
-    message is made, and not for a constant.
+    A command of dqshell also gets the options that lead it to the user's cluster or files. If we run under
+    sudo, each program that needs it gets sudo. So call this when the message is made, and not for a constant, and
+    once for each part of a pipeline.
     """
     if words[:2] == ("dqshell", "transfer") and GIVEN.at_prompt():
         return exact_command(".transfer", *words[2:])
@@ -57,7 +82,32 @@ def shell_command(*words: str) -> str:
 
 
 def exact_command(*words: str) -> str:
-    """Like `shell_command`, but nothing is added: for a line that already has all the options that it needs."""
+    """Like `shell_command`, but for a line that already has all the options that it needs."""
+    return _line(_with_sudo(words, GIVEN.sudo()))
+
+
+def remote_command(*words: str) -> str:
+    """A command for another machine, where our paths, tunnels and configuration mean nothing. It only gets sudo."""
+    sudo = GIVEN.sudo()
+    if sudo is not None:
+        sudo = Sudo(sudo.as_user, as_root=("sudo",), dqshell=(*sudo.as_user, "dqshell"))
+    return _line(_with_sudo(words, sudo))
+
+
+def _with_sudo(words: tuple[str, ...], sudo: Sudo | None) -> tuple[str, ...]:
+    if sudo is None:
+        return words
+    if words[0] == "dqshell":
+        return *sudo.dqshell, *words[1:]
+    program = words[0].rpartition("/")[2]
+    if program in _NEED_ROOT:
+        return *sudo.as_root, *words
+    if program in _USE_OUR_FILES:
+        return *sudo.as_user, *words
+    return words
+
+
+def _line(words: tuple[str, ...]) -> str:
     return " ".join(map(_quoted, _without_needless_dashes(words)))
 
 

@@ -40,7 +40,7 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> Result:
     except Error:
         pass  # the parts that need the cluster say why
     if anonymous:
-        GIVEN.values.clear()  # advice would repeat the names of the cluster and its files
+        GIVEN.forget()  # advice would repeat the names of the cluster and its files
     page = Report(call, directory).page(anonymous)
     sections: dict[str, list[str]] = {}
     lines: list[str] = []

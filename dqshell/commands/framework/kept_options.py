@@ -120,6 +120,13 @@ def _words(option: str, value: Any) -> Iterator[str]:
             yield from (flag, _shown_file(text) if option in _FILES else text)
 
 
+def can_be_shown(value: str) -> bool:
+    """Whether a setting has neither a secret nor a pipe in it."""
+    if value.startswith(servers.SCHEME):
+        return _shown_dsn(value, None) == value
+    return _shown_file(value) == value
+
+
 def _shown_file(text: str) -> str:
     """A placeholder for PEM text, which may be a private key, and for a pipe, which cannot be read again."""
     if is_text(text) or text.startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin")):
