@@ -288,10 +288,15 @@ def how_to_find_out(
     steps = [command("dqshell", "health", "--write", "--", database)]
     if may_arrive and is_only_voter:
         lead = f"It was not repeated, but may still take effect. To find out, restart {node}, and run:"
-    elif may_arrive:
+    elif may_arrive and node:
         lead = "It was not repeated, but may still take effect. To find out, run:"
-        away = ["--away-from", node] if node else []
-        steps.insert(0, command("dqshell", "transfer", *away))
+        steps.insert(0, command("dqshell", "transfer", "--away-from", node))
+    elif may_arrive:  # nothing is known about the node, not even its release
+        lead = (
+            "It was not repeated, but may still take effect. With one voter, or on dqlite 1.18.2, restart the leader "
+            "in place of the transfer below. To find out, run:"
+        )
+        steps.insert(0, command("dqshell", "transfer"))
     return "\n  ".join([lead, *steps, "Once that test write has succeeded, look for your change with a SELECT."])
 
 

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.cluster.membership import identity
-from dqshell.errors import InterfaceError
+from dqshell.errors import MAY_STILL_ARRIVE, InterfaceError
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, server_version
 from tests.driver.nodes import leader_of, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -157,6 +157,18 @@ def test_a_node_that_was_in_no_cluster_before_keeps_its_id_to_itself(fresh_clust
     assert (told.code, roles(cluster)[node.address]) == (0, "voter"), told
 
 
+def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
+    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("dqshell.cluster.membership.member_change.must_not_lead_again", lambda *_: True)
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    assert run(cluster, "add", "--yes", "--force", "--id", "77", NOBODY).code == 0
+    promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
+    assert "--wait 90" in promoted.stderr
+    assert "transfer" not in promoted.stderr
+    assert str(MAY_STILL_ARRIVE) == Facts("1.18.2", "restart the leader")
+
+
 def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_says(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -165,6 +177,9 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
     promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
     assert (promoted.code, "remove it. While the leader waits" in promoted.stderr) == (5, True)
     early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
+    if server_version() == (1, 18, 2):
+        assert (early.code, "transfer" in early.stderr) == (124, False)
+        return
     assert (early.code, "transfer the leadership" in early.stderr) == (124, True)
     assert run(cluster, "transfer", "--yes").code == 0
     assert run(cluster, "remove", "--yes", NOBODY).code == 0

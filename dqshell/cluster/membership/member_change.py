@@ -26,6 +26,7 @@ from ...errors import (
 )
 from ...system.log import Logger
 from ...system.shell_command import shell_command
+from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.plan import AddStep, AssignStep
 from ..status.kept_connections import borrow
 from ..status.node import Node, View
@@ -36,10 +37,7 @@ from ..status.target import Target
 
 _log = Logger(__name__)
 
-_TRANSFER = (
-    "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Use --wait 90, or "
-    "transfer the leadership if there is another voter."
-)
+_WAIT = "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Use --wait 90"
 
 _NO_CONNECTION = "no connection to remote server available"
 
@@ -95,7 +93,7 @@ class MemberChange:
                 has_time = self._observer.countdown.keep_waiting(f"waiting: {self._step}")
                 view = self._look()
                 if not has_time and not self._is_applied(view):
-                    raise self._timed_out()
+                    raise self._timed_out(view)
         except Cancelled:
             kind = Abandoned if self._may_happen else Interrupted
             raise kind(f"interrupted: {self._step}; {self._progress()}", advice="Check the nodes.") from None
@@ -203,16 +201,23 @@ class MemberChange:
         is_unknown_node = isinstance(self._step, AssignStep) and self._step.id not in roles_of(leader.members)
         return isinstance(error, AdministrationFailed) and (is_unknown_node or error.reason in _REFUSALS)
 
-    def _timed_out(self) -> Error:
+    def _timed_out(self, view: View) -> Error:
+        assert view.leader is not None
+        leader = view.leader.address
+        if must_not_lead_again(leader, self._target.network):  # a transfer beside a write transaction would crash it
+            wait, depose = f"{_WAIT}.", f"restart {leader}"
+        else:
+            wait = f"{_WAIT}, or transfer the leadership if there is another voter."
+            depose = "transfer the leadership to another voter"
         message = f"not done after {self._observer.countdown.elapsed:.0f} s: {self._step}; {self._progress()}"
         advice = "Check the nodes before you try again; --wait allows more time."
         if isinstance(self._step, AssignStep) and self._step.role == VOTER:
-            advice += f" {self._about_the_data()} {_TRANSFER}"
+            advice += f" {self._about_the_data()} {wait}"
         elif isinstance(self._cause, MembershipChanging):
-            advice += f" {_TRANSFER}"
+            advice += f" {wait}"
         if self._outdated:
             nodes = shell_command("dqshell", "nodes")
-            advice = f"If `{nodes}` keeps showing different lists, transfer the leadership to another voter. {advice}"
+            advice = f"If `{nodes}` keeps showing different lists, {depose}. {advice}"
         if self._doubt:
             return type(self._doubt)(message, advice=advice)
         return TimedOut(message, advice=advice)
