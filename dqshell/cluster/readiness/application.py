@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ...driver import Listener
-from ...errors import TimedOut
+from ...errors import Cancelled, Error, TimedOut
 from ...products.facts import Listed
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
@@ -33,6 +33,23 @@ def wait_for_heartbeat(address: str, target: Target, listener: Listener) -> None
 def wait_until_online(addresses: Collection[str], target: Target, listener: Listener) -> None:
     """Wait until the application counts none of these members as offline. Raises TimedOut, NoLeader."""
     _wait(target, listener, addresses, must_be_new=False)
+
+
+def wait_after_restore(database: str, target: Target, listener: Listener) -> None:
+    """Wait until new heartbeats have replaced those of the backup, by which all members are offline.
+
+    The restore is done, so whatever ends this wait is only a warning.
+    """
+    product = target.network.product
+    if product is None or not product.has_heartbeats or database != product.database:
+        return
+    try:
+        view = Observer(target, listener).look_with_leader()
+        wait_until_online([node.address for node in view.nodes if node.is_online], target, listener)
+    except Error as error:
+        listener.warning(f"the restore is done, but {product.title} may not work yet: {error.message}. {error.advice}")
+    except Cancelled:
+        listener.warning(f"the restore is done, but {product.title} may not work until its next heartbeat")
 
 
 def _wait(target: Target, listener: Listener, addresses: Collection[str], must_be_new: bool) -> None:

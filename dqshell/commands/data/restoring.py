@@ -8,6 +8,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 from time import gmtime, strftime
 
+from ...cluster.readiness.application import wait_after_restore
 from ...copies import backup, piping, restore
 from ...copies.companions import manifest_of
 from ...copies.obstacles import check_restorable
@@ -54,6 +55,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
             rows = plan.carry_out(console.progress, saved)
         count = f"{rows} {plural(rows, 'row')}"
         text = f"{source.name} was restored into {database}: {count} in {console.clock() - begun:.1f} s"
+    wait_after_restore(database, call.target, console)
     result = _result(text, plan, file, dry_run=False, saved=saved)
     if changed := plan.loading.changed:
         console.warning(
