@@ -13,6 +13,7 @@ from typing import Any
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.interrupts import look
+from ..system.shell_command import shell_command
 from .schema import CLUSTER, SHELL, Key, Setting, from_directory
 
 if sys.version_info >= (3, 11):
@@ -50,9 +51,10 @@ class ConfigFile:
         """Raise ConfigurationError if there are problems."""
         if not self.problems:
             return
+        check = shell_command("dqshell", "config", "check")
         raise ConfigurationError(
             self.messages()[0],
-            advice="An empty DQSHELL_CONFIG ignores the file; 'dqshell config check' shows all mistakes.",
+            advice=f"An empty DQSHELL_CONFIG ignores the file; '{check}' shows all mistakes.",
         )
 
     def messages(self) -> list[str]:

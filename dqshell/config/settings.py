@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ..errors import ConfigurationError, InterfaceError
 from ..system import directories
+from ..system.shell_command import exact_command
 from . import servers
 from .schema import CLUSTER, SHELL, Key, Setting, commands_in, from_directory
 from .servers import GivenServers
@@ -248,7 +249,7 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
         if isinstance(error, Denied):
             advice = "Try sudo."
         else:
-            advice = error.advice or "'dqshell profiles' shows what is on this machine."
+            advice = error.advice or f"'{exact_command('dqshell', 'profiles')}' shows what is on this machine."
         raise ConfigurationError(f"{profile.description} is not reached from here: {error}", advice=advice) from None
 
 

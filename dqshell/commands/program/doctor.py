@@ -124,7 +124,7 @@ def _check_state_directory(call: Call) -> Finding:
     if not os.access(nearest, os.W_OK):
         return Finding(BAD, str(path), f"{nearest} cannot be written to, so the prompt keeps no history.")
     if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        return Finding(WARNING, str(path), f"Others may write to it: chmod 700 {path}")
+        return Finding(WARNING, str(path), f"Others may write to it: {shell_command('chmod', '700', str(path))}")
     return Finding(OK, str(path))
 
 
@@ -139,7 +139,7 @@ def _check_configuration(call: Call) -> Finding:
     except ConfigurationError as error:
         messages = [error.message]
     if messages:
-        return Finding(BAD, messages[0], "'dqshell config check' shows all mistakes in it.")
+        return Finding(BAD, messages[0], f"'{shell_command('dqshell', 'config', 'check')}' shows all mistakes in it.")
     return Finding(OK, path)
 
 
