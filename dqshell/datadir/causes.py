@@ -147,7 +147,9 @@ def _process_advice(inspection: Inspection, product: Product, address: str) -> s
         restart = _ending_with(service.restart)
         return f"is running ({inspection.reason}), and its files show no fault. See its log, or restart it{restart}"
     if taken := why_running(inspection.place.path, [address]):
-        return f"may be unable to use its port: {taken}. To see which program has it, run: ss -ltnp"
+        return (
+            f"may be unable to use its port: {taken}. To see which program has it, run: {shell_command('ss', '-ltnp')}"
+        )
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
 
 

@@ -234,7 +234,7 @@ def _how_to_restart(node: Node, view: View) -> str:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
     may_crash = node.release is not None and node.release.may(KEEPS_TRANSACTIONS)  # if it hands over
     if node.is_leader and len(view.voters) > 1 and not may_crash:
-        steps.append(f"Run `{shell_command('dqshell', 'transfer')}`.")
+        steps.append(f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     return " ".join(steps)
 

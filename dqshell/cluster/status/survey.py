@@ -95,8 +95,8 @@ def _must_be_replaced(node: Node, view: View) -> Refused:
         remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=True) or remove
     return Refused(
         f"{node.address} has come back without its data, so it is no longer the same member",
-        advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}`, and "
-        "add it again as a new member.",
+        advice=f"If its disk is only not mounted, fix that and restart it. Otherwise replace it: run `{remove}` on "
+        "another member, and add it again as a new member.",
     )
 
 

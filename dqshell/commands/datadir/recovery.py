@@ -296,7 +296,7 @@ def _remedy(recovery: Recovery) -> str:
     if recovery.running:
         risk = "--force does it anyway, but a node that runs during a recovery may lose or damage data."
         if stop := recovery.product.service(recovery.target.path).stop:
-            return f"Stop all nodes first: {stop}. {risk}"
+            return f"Stop all nodes first, each on its machine: {stop}. {risk}"
         return f"Stop all nodes first. {risk}"
     if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
         return instead
