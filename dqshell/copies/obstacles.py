@@ -14,7 +14,7 @@ from ..datadir.page_file import open_database
 from ..datadir.unknown_schema import THIS_SQLITE
 from ..errors import Error, Refused
 from ..sqltext.schema import SchemaReader
-from ..system.shell_command import shell_command
+from ..system.shell_command import remote_command
 from .companions import reading_options
 from .unfinished import is_incomplete
 
@@ -98,8 +98,8 @@ def _is_utf8(text: str) -> bool:
 
 
 def _from_archive() -> str:
-    archive = shell_command("dqshell", "archive", "DIR", "ARCHIVE")
-    recover = shell_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
+    archive = remote_command("dqshell", "archive", "DIR", "ARCHIVE")
+    recover = remote_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
     return (
         "An archive of a node's data directory can hold any database. Make one on that node's machine:\n"
         f"  {archive}\n"

@@ -50,7 +50,8 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
     text = f"{database} has an unfinished restore, which is still running or has stopped"
     if not is_incomplete(tables):
         return f"{text}. Its old content is whole. If the restore has stopped, {how_to_clean_up(database)}"
-    text += f". Its content is incomplete. If the restore has stopped, run:\n  {restore_command(str(file), database)}"
+    again = restore_command(str(file), database)
+    text += f". Its content is incomplete. If the restore has stopped, go to its machine, and run:\n  {again}"
     if UNFINISHED in tables and any(rest):
         back = restore_command(str(rest[0]), database)
         text += f"\nTo bring the old content back instead, run this on the machine of the restore:\n  {back}"

@@ -19,12 +19,15 @@ _COMMANDS = (
     "  dqshell transfer ",
     "  sqlite3 ",
     "  kubectl ",
+    "  microk8s kubectl ",
+    "  k8s kubectl ",
 )
 # A command within a sentence, up to its end. Quoted words may contain anything.
 _WORDS = r"(?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
-# Other programs count only where a command can begin, because k8s, for example, is also a database.
-_BEGINNING = r"(?:^|(?<=`)|(?<=: )(?<!error: )(?<!notice: )(?<!warning: ))"
-_COMMAND = rf"(?:\bdqshell|{_BEGINNING}(?P<other>sudo|{'|'.join(PROGRAMS)})) {_WORDS}"
+# The names of other programs may be ordinary words, so they count only where a command can begin.
+_KNOWN_PROGRAM = rf"(?:^|(?<=`)|(?<=: ))(?:sudo|{'|'.join(PROGRAMS)})"
+_ANY_PROGRAM = r"(?:(?<=Run: )|(?<=, run: )|(?<=and run: )|(?<=[Rr]un `))[\w/]+"
+_COMMAND = rf"(?:\bdqshell|(?P<other>{_KNOWN_PROGRAM}|{_ANY_PROGRAM})) {_WORDS}"
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL
 
 

@@ -92,6 +92,9 @@ class Juju(Product):
         machine = name.removeprefix(_PREFIX)
         return shell_command("juju", "remove-machine", "-m", "controller", *force_if(is_lost), machine)
 
+    def how_to_run(self, command: str, member: str = "") -> str:
+        return super().how_to_run(command, "the machine from which you manage Juju")
+
 
 def _is_loopback(address: str) -> bool:
     host = address.rpartition(":")[0].strip("[]")

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from ..config.profiles import demand
 from ..config.schema import Setting
-from ..system.shell_command import shell_command
+from ..system.shell_command import shell_command, tool_command
 from .facts import Recovered, Service
 from .product import Product, force_if
 
@@ -45,15 +45,15 @@ class _MicroK8s(Kubernetes):
     control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
 
     def service(self, directory: str) -> Service:
-        start, stop = shell_command("microk8s", "start"), shell_command("microk8s", "stop")
+        start, stop = tool_command("microk8s", "start"), tool_command("microk8s", "stop")
         return Service(start, stop, f"{stop}; {start}")
 
     def add_command(self) -> str:
-        return shell_command("microk8s", "add-node")
+        return tool_command("microk8s", "add-node")
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         host = address.rpartition(":")[0].strip("[]")  # it takes a bare IP address
-        return shell_command("microk8s", "remove-node", host, *force_if(is_lost))
+        return tool_command("microk8s", "remove-node", host, *force_if(is_lost))
 
 
 class _Canonical(Kubernetes):
@@ -67,7 +67,7 @@ class _Canonical(Kubernetes):
         return Service.snap("k8s")
 
     def add_command(self) -> str:
-        return shell_command("k8s", "get-join-token")
+        return tool_command("k8s", "get-join-token")
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         command = shell_command("dqshell", "-C", "k8sd", "inspect")

@@ -24,7 +24,7 @@ from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
 from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
-from ..system.shell_command import shell_command
+from ..system.shell_command import shell_command, tool_command
 from .facts import FailureDomain, Heartbeat, Listed, MemberState, Recovered, Service, Tables, UpgradeRequest
 from .product import Product, has_columns
 
@@ -81,7 +81,7 @@ class _Family(Product):
             read = shell_command("dqshell", "-C", self.name, "inspect")
             copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
             raise Absent(
-                f"{directory}: not clustered, so only `{shell_command(*self.admin, 'sql')}` reaches its database",
+                f"{directory}: not clustered, so only `{tool_command(*self.admin, 'sql')}` reaches its database",
                 advice=f"To read its files: {read}\n  To copy its database: {copy}",
             )
         return {"servers": ",".join(members), **member_pair(directory)}
@@ -145,29 +145,33 @@ class _Family(Product):
         )
 
     def add_command(self) -> str:
-        return shell_command(self.tool, "cluster", "add", "NAME")
+        return tool_command(self.tool, "cluster", "add", "NAME")
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         options = ("--force", "--yes") if is_lost else ()
-        return shell_command(self.tool, "cluster", "remove", *options, "--", name or "NAME")
+        return tool_command(self.tool, "cluster", "remove", *options, "--", name or "NAME")
 
     def restore_command(self, name: str) -> str:
-        return shell_command(self.tool, "cluster", "restore", "--", name)
+        return tool_command(self.tool, "cluster", "restore", "--", name)
 
     def about_roles(self) -> str:
-        return f"Run: {shell_command(self.tool, 'config', 'set', 'cluster.max_voters=N')}"
+        command = tool_command(self.tool, "config", "set", "cluster.max_voters=N")
+        return f"To change their number, {self.how_to_run(command)}"
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
         if member.is_pending:
-            return f"If it is not joining right now, run: {self.forget_command(member, is_lost=True)}"
+            return f"If it is not joining right now, {self.how_to_forget(member, is_lost=True)}"
         return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
 
-    def forget_command(self, member: Listed, is_lost: bool) -> str:
-        """The command that deletes the row of a pending member, for which `cluster remove` finds no such member."""
-        return self.dqshell(self.database, f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}")
+    def how_to_forget(self, member: Listed, is_lost: bool) -> str:
+        """Delete the row of a pending member, for which `cluster remove` finds no such member."""
+        sql = f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}"
+        return f"run: {self.dqshell(self.database, sql)}"
 
-    def cure_for_unlisted(self, address: str) -> str:
-        return f"Run: {shell_command(*self.admin, 'cluster', 'remove-raft-node', '--quiet', address)}"
+    def cure_for_unlisted(self, address: str, leader: str) -> str:
+        # The other members answer "Not leader" to this command. They pass all others on that we suggest.
+        command = tool_command(*self.admin, "cluster", "remove-raft-node", "--quiet", address)
+        return f"To remove it, {self.how_to_run(command, f'the leader {leader}')}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         newer = f"(SELECT schema, api_extensions FROM nodes WHERE id = {newest.row})"
@@ -176,7 +180,7 @@ class _Family(Product):
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         return (
             "LXD and Incus keep addresses in databases of their own, too, which are not changed",
-            f"Use `{shell_command(*self.admin, 'cluster', 'edit')}` on this machine.",
+            f"Use `{tool_command(*self.admin, 'cluster', 'edit')}` on this machine.",
         )
 
     def correct_files(self, recovery: Recovered, mark: str) -> list[str]:

@@ -21,7 +21,7 @@ from ..config.schema import Setting
 from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..system import small_files
-from ..system.shell_command import shell_command
+from ..system.shell_command import tool_command
 from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
 from .product import Product, force_if, has_columns
@@ -103,10 +103,10 @@ class Microcluster(Product):
         return Service.snap(self.tool)
 
     def add_command(self) -> str:
-        return shell_command(self.tool, "cluster", "add", "NAME")
+        return tool_command(self.tool, "cluster", "add", "NAME")
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
-        return shell_command(*self._remove_words(), *force_if(is_lost), "--", name or "NAME")
+        return tool_command(*self._remove_words(), *force_if(is_lost), "--", name or "NAME")
 
     def _remove_words(self) -> tuple[str, ...]:
         """The first words of the command that removes a member."""
@@ -120,7 +120,7 @@ class Microcluster(Product):
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
             remove = f"{spare} && {remove}"
-        return f"To let it join again, or if it is gone for good, run: {remove}"
+        return f"To let it join again, or if it is gone for good, {self.how_to_run(remove, 'another member')}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         table = _members_table(tables)
@@ -206,18 +206,18 @@ class Microcluster(Product):
 
 class _MicroCloud(Microcluster):
     def add_command(self) -> str:
-        return shell_command("microcloud", "add")
+        return tool_command("microcloud", "add")
 
     def _remove_words(self) -> tuple[str, ...]:
         return "microcloud", "remove"
 
     def recover_command(self, directory: str) -> str:
-        return shell_command("microcloud", "cluster", "recover")
+        return tool_command("microcloud", "cluster", "recover")
 
 
 class _K8sd(Microcluster):
     def add_command(self) -> str:
-        return shell_command("k8s", "get-join-token", "NAME")
+        return tool_command("k8s", "get-join-token", "NAME")
 
     def _remove_words(self) -> tuple[str, ...]:
         return "k8s", "remove-node"
@@ -235,7 +235,7 @@ class _K8sd(Microcluster):
         # option.
         if _k8s_release(machine) <= (1, 35):
             words += [f"--k8s-dqlite-state-dir={machine}{K8S_DQLITE}", "--skip-k8s-dqlite"]
-        return shell_command(*words)
+        return tool_command(*words)
 
 
 def _k8s_release(machine: str) -> tuple[int, ...]:

@@ -212,6 +212,14 @@ class Product:
 
     # Advice for a running cluster.
 
+    def how_to_run(self, command: str, member: str = "one of the members") -> str:
+        """The end of a sentence for a command of its `tool`, which talks to the daemon of the machine that it is on."""
+        return f"go to {member}, and run: {command}"
+
+    def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
+        """The same for `remove_command`."""
+        return self.how_to_run(self.remove_command(name, address, is_lost), "another member")
+
     def about_roles(self) -> str:
         """How to influence who votes, if it `manages` the members."""
         return ""
@@ -222,14 +230,14 @@ class Product:
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
         """What to do about a member that only the product lists. `nodes`: the number of dqlite's members."""
-        return f"If it is gone for good, run: {self.remove_command(member.name, member.address, is_lost=True)}"
+        return f"If it is gone for good, {self.how_to_remove(member.name, member.address, is_lost=True)}"
 
-    def forget_command(self, member: Listed, is_lost: bool) -> str:
-        """The command that removes a member that has not finished joining."""
-        return self.remove_command(member.name, member.address, is_lost)
+    def how_to_forget(self, member: Listed, is_lost: bool) -> str:
+        """Like `how_to_remove`, for a member that has not finished joining."""
+        return self.how_to_remove(member.name, member.address, is_lost)
 
-    def cure_for_unlisted(self, address: str) -> str:
-        """What to do about a member that only dqlite lists."""
+    def cure_for_unlisted(self, address: str, leader: str) -> str:
+        """What to do about a member that only dqlite lists. `leader`: its name or address."""
         return f"Run: {self.dqshell('remove', '--yes', address)}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:

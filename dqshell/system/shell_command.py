@@ -9,13 +9,10 @@ from typing import Any, NamedTuple
 
 from ..errors.base import LateAdvice
 
-# The other programs that we suggest, by who must run them if dqshell has needed sudo.
-_NEED_ROOT = (
-    *("apt", "apt-get", "chown", "journalctl", "snap", "ss", "systemctl"),
-    *("incus", "k8s", "k8sd", "lxc", "lxd", "microceph", "microcloud", "microk8s", "microovn"),
-)
+# The other programs that we suggest, by who must run them if dqshell has needed sudo. See also `tool_command`.
+_NEED_ROOT = ("apt-get", "chown", "journalctl", "snap", "ss", "systemctl")
 _USE_OUR_FILES = ("chmod", "cp", "find", "mkdir", "mv", "openssl", "rm", "sqlite3", "tar", "truncate")
-_USE_OWN_LOGIN = ("juju", "kubectl", "scp", "ssh")  # root lacks the user's credentials
+_USE_OWN_LOGIN = ("kubectl", "scp", "ssh")  # root lacks the user's credentials
 PROGRAMS = (*_NEED_ROOT, *_USE_OUR_FILES, *_USE_OWN_LOGIN)
 
 
@@ -23,7 +20,7 @@ class Sudo(NamedTuple):
     """How commands begin in the shell of a user who has typed sudo before dqshell."""
 
     as_user: tuple[str, ...]  # as the one that we run as, who is not root after `sudo -u`
-    as_root: tuple[str, ...]  # with the variables that lead an application's tool to its daemon
+    for_tools: tuple[str, ...]  # as root, with the variables that lead an application's tool to its daemon
     dqshell: tuple[str, ...]  # with all variables that sudo would drop, and with the program itself
 
 
@@ -90,18 +87,24 @@ def remote_command(*words: str) -> str:
     """A command for another machine, where our paths, tunnels and configuration mean nothing. It only gets sudo."""
     sudo = GIVEN.sudo()
     if sudo is not None:
-        sudo = Sudo(sudo.as_user, as_root=("sudo",), dqshell=(*sudo.as_user, "dqshell"))
+        sudo = sudo._replace(dqshell=(*sudo.as_user, "dqshell"))
     return _line(_with_sudo(words, sudo))
+
+
+def tool_command(*words: str) -> str:
+    """A command of an application's own tool, which needs root to talk to the daemon."""
+    sudo = GIVEN.sudo()
+    return _line((*sudo.for_tools, *words) if sudo else words)
 
 
 def _with_sudo(words: tuple[str, ...], sudo: Sudo | None) -> tuple[str, ...]:
     if sudo is None:
         return words
-    if words[0] == "dqshell":
+    program = words[0]
+    if program == "dqshell":
         return *sudo.dqshell, *words[1:]
-    program = words[0].rpartition("/")[2]
     if program in _NEED_ROOT:
-        return *sudo.as_root, *words
+        return "sudo", *words
     if program in _USE_OUR_FILES:
         return *sudo.as_user, *words
     return words

@@ -26,7 +26,7 @@ _COMMAND = re.compile(rf"\bdqshell ({_NAMES})\b|(?<![\w-])({_NAMES}) (?=(?:[A-Z]
 _FOREIGN = re.compile(r"\b(kubectl|etcd\w*|API server|psql|mysql\w*|sqlite3|systemctl|journalctl|snap) [^,]*$")
 _DECLARING = re.compile(r"click\.\w+|_setting|dot_option|Key")  # their texts are help, and no hints
 _IMPORTED = "imported "  # marks a name that a function imports, which hides that of its module
-_COMMAND_MAKERS = {"shell_command": "", "_kube": "kube "}
+_COMMAND_MAKERS = {"shell_command": "", "remote_command": "", "_kube": "kube "}
 
 
 @dataclass(frozen=True)

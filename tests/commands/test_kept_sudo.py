@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.commands.framework.kept_sudo import typed_sudo
 from dqshell.output.wrapping import between_words
-from dqshell.system.shell_command import GIVEN, remote_command, shell_command
+from dqshell.system.shell_command import GIVEN, remote_command, shell_command, tool_command
 from tests.addresses import NOBODY
 from tests.cli.program import within
 
@@ -46,10 +46,9 @@ def test_a_shell_that_sudo_has_started_needs_none(command: str) -> None:
 def test_variables_are_repeated_for_the_programs_that_read_them_on_this_machine() -> None:
     start(DQSHELL_CLUSTER="my own", LXD_DIR="/srv/lxd", HOME="/home/ada", EDITOR="vi")
     assert shell_command("dqshell") == "sudo 'DQSHELL_CLUSTER=my own' LXD_DIR=/srv/lxd HOME=/home/ada dqshell"
-    assert shell_command("lxc", "list") == "sudo LXD_DIR=/srv/lxd lxc list"
+    assert tool_command("lxc", "list") == "sudo LXD_DIR=/srv/lxd lxc list"
     assert shell_command("rm", "a") == "sudo rm a"
     assert remote_command("dqshell", "health") == "sudo dqshell health"
-    assert remote_command("lxc", "list") == "sudo lxc list"
 
 
 @pytest.mark.parametrize(

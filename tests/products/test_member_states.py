@@ -1,6 +1,7 @@
 """What LXD's tables say about its members reaches plans and `health`. tests/peers has LXD itself."""
 
 import time
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,6 +11,7 @@ from dqshell.cluster.maintenance import reboot_gate
 from dqshell.cluster.membership.administrator import Administrator
 from dqshell.cluster.planning.choice import best_leader
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.readiness import application
 from dqshell.cluster.status import product_members
 from dqshell.cluster.status.kept_connections import reusing_connections
 from dqshell.cluster.status.observer import Observer
@@ -152,6 +154,30 @@ def test_members_without_heartbeats_are_one_problem_that_names_the_leader(lxd):
     assert problem == Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "sends no heartbeats", "restart LXD")
     assert "clock" not in problem
     assert lxd.metrics()["dqlite_product_members_offline"] == 3
+
+
+def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
+    [problem] = lxd.health()["problems"]
+    assert problem.partition("restart")[0] == Facts("a restore", "again in 20 s")
+
+
+def test_heartbeats_that_stay_away_after_a_restore_are_only_a_warning(lxd, monkeypatch):
+    monkeypatch.setattr(application, "ROUNDS", 0.0)
+    network = Network()
+    network.product = products.by_name("lxd")
+    target, listener = Target(lxd.addresses, network, wait=1.0), Mock(Listener)
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)} WHERE name = 'm2'")
+    application.wait_after_restore("another", target, listener)
+    listener.warning.assert_not_called()
+    application.wait_after_restore(lxd.database, target, listener)
+    listener.warning.assert_called_once_with(Facts("restore is done", "m2 as offline", "dqshell health"))
+
+
+def test_a_command_that_only_the_leader_accepts_names_its_machine(lxd):
+    leader = lxd.health()["leader"]
+    lxd.run("DELETE FROM nodes WHERE address = ?", next(one for one in lxd.addresses if one != leader))
+    assert lxd.health()["problems"] == [Facts(f"the leader m{lxd.addresses.index(leader) + 1}", "remove-raft-node")]
 
 
 def test_a_leader_that_stamps_its_own_row_needs_no_restart(lxd):

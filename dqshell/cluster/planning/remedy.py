@@ -25,6 +25,7 @@ class _Cure(NamedTuple):
     text: str
     concerns: Callable[[Member], bool]
     cured: Callable[[Member], Member | None]
+    takes_down: bool = False  # members that still count for the quorum
 
     def effect(self, members: Members) -> Members:
         after = [self.cured(one) if self.concerns(one) else one for one in members]
@@ -49,10 +50,12 @@ _CURES = (
         lambda one: one.cut_off,
         lambda one: one.changed(online=True, cut_off=False),
     ),
-    _Cure("restart {}", lambda one: one.needs_restart, lambda one: one.changed(needs_restart=False)),
+    _Cure("restart {}", lambda one: one.needs_restart, lambda one: one.changed(needs_restart=False), takes_down=True),
     # A node that still has its drain marker may be shutting down. To undrain it would only hide that.
     _Cure("let the maintenance of {} end", lambda one: one.drained_by_others, _undrained),
-    _Cure("restart and undrain {}", lambda one: one.marker is not None and one.drained_here, _undrained),
+    _Cure(
+        "restart and undrain {}", lambda one: one.marker is not None and one.drained_here, _undrained, takes_down=True
+    ),
     _Cure("undrain {}", lambda one: one.drained and one.marker is None, _undrained),
     _Cure("remove {} (another node runs there)", lambda one: one.replaced, lambda _: None),
 )
@@ -71,7 +74,10 @@ def remedy(plan: Plan) -> str:
     for cure in _CURES:
         concerned = [one.address for one in voters if cure.concerns(one)]
         if concerned:
-            actions.append(_Action(cure.text.format(" and ".join(concerned)), cure.effect))
+            names = " and ".join(concerned)
+            if cure.takes_down and len(concerned) > 1:
+                names += " (one at a time)"
+            actions.append(_Action(cure.text.format(names), cure.effect))
     # A new voter takes a new machine, so all else is tried before.
     tries = [*_subsets(actions), *_subsets([*actions, _ANOTHER_VOTER])]
     chosen = next((subset for subset in tries if _makes_safe(subset, plan)), ())

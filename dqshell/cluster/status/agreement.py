@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ...driver import SPARE, VOTER, ServerInfo, role_name
 from ...driver.routing.cluster_identity import shared
-from ...system.shell_command import shell_command
+from ...system.shell_command import remote_command, shell_command
 from .node import Node, View, leads_its_own
 
 
@@ -90,8 +90,8 @@ def _has_a_new_address(node: Node, old: str) -> str:
     # No request changes an address. But if other nodes exist, the node can be removed and added.
     text = f"is listed under its old address {old}"
     if len(node.members) == 1:
-        recover = shell_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
-        return f"{text}. Stop it, run `{recover}`, and start it again"
+        recover = remote_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
+        return f"{text}. Stop it, run `{recover}` on its machine, and start it again"
     remove = shell_command("dqshell", "remove", old)
     add = shell_command("dqshell", "add", node.address, "--id", hex(node.id or 0))
     return f"{text}. Run `{remove}`, then `{add}`"
@@ -110,8 +110,8 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
         return _is_not_listed(node, view)
     if view.product is None or not view.product.takes_in_again:
         return "thinks it is a member, but was removed: stop it, and delete its data"
-    remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=False)
-    return f"was removed, but {view.product.title} will add it again. To remove it permanently, run: {remove}"
+    remove = view.product.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
+    return f"was removed, but {view.product.title} will add it again. To remove it permanently, {remove}"
 
 
 def _is_not_listed(node: Node, view: View) -> str:

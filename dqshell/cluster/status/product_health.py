@@ -83,6 +83,11 @@ def _answers(member: Listed, view: View) -> bool:
     return any(node.is_online and is_same(member, node) for node in view.nodes)
 
 
+def _name_of_leader(found: ProductFindings, view: View) -> str:
+    assert view.leader is not None  # the table was read there
+    return next((member.name for member in found.members if is_same(member, view.leader)), view.leader.address)
+
+
 def _compare_with_dqlite(found: ProductFindings, product: Product, view: View) -> None:
     nodes = [node for node in view.nodes if node.role is not None]
     for member in found.members:
@@ -90,8 +95,8 @@ def _compare_with_dqlite(found: ProductFindings, product: Product, view: View) -
         cure = product.cure_for_missing(member, len(nodes))
         if member.is_pending:
             if node is not None:
-                remove = product.forget_command(member, is_lost=not node.is_online)
-                cure = f"If that lasts longer than a minute, run: {remove}"
+                remove = product.how_to_forget(member, is_lost=not node.is_online)
+                cure = f"If that lasts longer than a minute, {remove}"
             found.problems.append(f"{_named(member)} is pending: it has not finished joining. {cure}")
         elif node is None:
             found.mismatched.add(member.address)
@@ -99,7 +104,7 @@ def _compare_with_dqlite(found: ProductFindings, product: Product, view: View) -
     for node in nodes:
         if not any(is_same(member, node) for member in found.members):
             found.mismatched.add(node.address)
-            cure = product.cure_for_unlisted(node.address)
+            cure = product.cure_for_unlisted(node.address, _name_of_leader(found, view))
             found.problems.append(f"dqlite lists {node.address}, but {product.title} does not. {cure}")
 
 
@@ -115,17 +120,27 @@ def _compare_with_this_machine(found: ProductFindings, product: Product, view: V
         return
     in_table = {member.address: member for member in found.members}
     in_dqlite = {node.listed_as or node.address for node in view.nodes if node.role is not None}
-    cure = f"Heartbeats correct that within a minute. If not, run here: {product.service(product.home).restart}"
     for address, member in in_table.items():
         if address in in_dqlite and address not in local and not member.is_pending:
             found.mismatched.add(address)
-            found.problems.append(f"{what} lacks the member {_named(member)}. {cure}")
+            found.problems.append(f"{what} lacks the member {_named(member)}. {_how_to_restart(product, view)}")
     for address, member in local.items():
         if address not in in_dqlite and address not in in_table:
             found.mismatched.add(address)
+            cure = _how_to_restart(product, view)
             found.problems.append(f"{what} lists {_named(member).strip()}, which is not a member. {cure}")
             if member.name:
                 found.named.append(member.name)
+
+
+def _how_to_restart(product: Product, view: View) -> str:
+    """All machines may print this at the same time. A strict drain lets only one of them go ahead."""
+    command = product.service(product.home).restart
+    if len(view.voters) > view.quorum:  # otherwise, even one restart stops the cluster
+        drain = product.dqshell("drain", "--strict", "--yes", "self")
+        undrain = product.dqshell("undrain", "--yes", "--wait", "600", "self")
+        command = f"{drain} && {command} && {undrain}"
+    return f"Heartbeats correct that within a minute. If not, restart one member at a time. Here, run: {command}"
 
 
 def _compare_versions(found: ProductFindings, product: Product, membership: Membership, view: View) -> None:
@@ -167,8 +182,8 @@ def _check_certificates(found: ProductFindings, product: Product) -> None:
         except ConfigurationError:
             found.unchecked.append(f"{what}: it cannot be read")
             continue
-        remove = product.remove_command(member.name, member.address, is_lost=True)
-        cure = f"The others refuse its new connections. To let it join again with a new one, run: {remove}"
+        remove = product.how_to_remove(member.name, member.address, is_lost=True)
+        cure = f"The others refuse its new connections. To let it join again with a new one, {remove}"
         found.note_expiry(what, found.days[member.name], cure)
 
 
@@ -182,8 +197,8 @@ def _check_states(found: ProductFindings, product: Product, view: View) -> None:
         found.problems.append(f"{_count_as_offline(answering, product)}. {_why_offline(answering, found, view)}")
     # Somebody has evacuated them on purpose, so this is only a warning, as for a drained node.
     for member in found.evacuated:
-        restore = product.restore_command(member.name)
-        found.warnings.append(f"{_named(member)} is evacuated. When its maintenance is over, run: {restore}")
+        restore = product.how_to_run(product.restore_command(member.name))
+        found.warnings.append(f"{_named(member)} is evacuated. When its maintenance is over, {restore}")
 
 
 def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
@@ -226,15 +241,17 @@ def _sends_no_heartbeats(leader: Listed) -> bool:
 def _about_silent_leader(leader: Listed, product: Product, view: View) -> str:
     """LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
     They read that copy when they start, and do not notice a vote that they get in dqlite alone."""
-    condition = "Unless it was elected only seconds ago"
+    assert leader.state.heartbeat is not None
+    condition = "In that case"
     if len(view.voters) == 1:
         condition = "If a drain has lent it the vote, undrain the other member. Otherwise"
     cure = f"{condition}, restart {product.title} on {leader.name}"
     if product.home:  # which tells how it is installed
         cure += f". There, run: {product.service(product.home).restart}"
     return (
-        f"the leader {leader.name} sends no heartbeats. Most likely, its {product.title} does not know that it is a "
-        f"voter, because it got that role in dqlite alone. {cure}"
+        f"the leader {leader.name} sends no heartbeats, or has sent none yet since an election or a restore. Check "
+        f"again in {_rounded(leader.state.heartbeat.threshold)}. If it stays so, its {product.title} most likely does "
+        f"not know that it is a voter, because it got that role in dqlite alone. {cure}"
     )
 
 

@@ -154,6 +154,6 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     remove = shell_command("dqshell", "remove", address)
     add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then replace {culprit}: run `{remove}`, delete its data directory, start it as a "
-        f"new node, and run `{add}` (or name its former role)"
+        f"back up first. Then replace {culprit}: run `{remove}`, stop it and delete its data directory on "
+        f"its machine, start it as a new node, and run `{add}` here (or name its former role)"
     )

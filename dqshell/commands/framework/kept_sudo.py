@@ -49,7 +49,7 @@ def typed_sudo(variables: Mapping[str, str]) -> Sudo | None:
     secrets = [f"--preserve-env={name}" for name, value in kept.items() if not can_be_shown(value)]
     assignments = [f"{name}={value}" for name, value in kept.items() if can_be_shown(value)]
     of_products = [f"{one.variable}={kept[one.variable]}" for one in products.ALL if one.variable in kept]
-    return Sudo(as_user, as_root=("sudo", *of_products), dqshell=(*as_user, *secrets, *assignments, *_this_program()))
+    return Sudo(as_user, for_tools=("sudo", *of_products), dqshell=(*as_user, *secrets, *assignments, *_this_program()))
 
 
 def _account() -> tuple[str, str]:

@@ -188,7 +188,8 @@ class Operator(Administrator):
         if product is None or not product.manages or self.force:
             return
         if change == "add":
-            raise _taken_back(product, "prepares new members itself", f"Run: {product.add_command()}")
+            advice = f"Instead, {product.how_to_run(product.add_command())}"
+            raise _taken_back(product, "prepares new members itself", advice)
         if change == "assign":
             why = f"chooses the voters itself, and would change {address} back within seconds"
             raise _taken_back(product, why, product.about_roles())
@@ -205,7 +206,7 @@ class Operator(Administrator):
             why = f"would take {address} in again within seconds"
         name = listed.name if listed else ""
         is_lost = any(node.address == address and not node.is_online for node in self.view.nodes)
-        raise _taken_back(product, why, f"Run: {product.remove_command(name, address, is_lost)}")
+        raise _taken_back(product, why, f"Instead, {product.how_to_remove(name, address, is_lost)}")
 
     def warn_of_unknown_vote(self, address: str) -> None:
         """For a member that has got its vote from us, in a product that keeps a copy of the role."""

@@ -11,6 +11,7 @@ from ...config.settings import ChosenSettings
 from ...driver.transport import Tls, certificate
 from ...errors import ConfigurationError
 from ...system.environment import Reader
+from ...system.shell_command import shell_command
 
 
 def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:
@@ -24,7 +25,8 @@ def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:
             notices.append(f"the pinned certificate has expired or is not valid yet, which --pin ignores: {pinned}")
     key = tls.key or tls.cert  # one file may have both
     if key and os.path.exists(key) and os.stat(key).st_mode & stat.S_IROTH:
-        notices.append(f"all users of this machine can read the private key in {key} (use chmod o-r)")
+        chmod = shell_command("chmod", "o-r", "--", key)
+        notices.append(f"all users of this machine can read the private key in {key} (use `{chmod}`)")
     return notices
 
 
@@ -33,9 +35,10 @@ def ask_passphrase(key: str) -> str:
     try:
         terminal = open("/dev/tty", "r+b", buffering=0)  # noqa: SIM115
     except OSError:
+        decrypt = shell_command("openssl", "pkey", "-in", "KEY", "-out", "PLAIN")
         raise ConfigurationError(
             f"the key in {key} is encrypted, and there is no terminal to ask for its passphrase",
-            advice="Use a key without a passphrase. `openssl pkey -in KEY -out PLAIN` makes one.",
+            advice=f"Use a key without a passphrase. `{decrypt}` makes one.",
         ) from None
     with terminal:
         before = termios.tcgetattr(terminal)

@@ -252,5 +252,5 @@ class LargeCommits:
             return
         raise Refused(
             f"{node} leads, and may have kept a commit that failed; a write there may damage the data on all nodes",
-            advice=f"Run `{shell_command('dqshell', 'transfer')}`. {how_to_mend(node)}.",
+            advice=f"Run `{shell_command('dqshell', 'transfer', '--away-from', node)}`. {how_to_mend(node)}.",
         )
