@@ -7,9 +7,9 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from ..system.shell_command import shell_command
 from ..wording import listed
 from .catalog import LAST_APPLIED, Stored
+from .kubectl import kubectl
 from .protobuf import Object
 from .resources import BUILT_IN, ObjectKey
 from .values import dig, records
@@ -113,6 +113,6 @@ class Caveats:
                 continue
             message = f"{caveat}: {listed(names, MOST_NAMED)}"
             if caveat == _RETAINED:
-                command = shell_command("kubectl", "patch", "pv", "NAME", "-p", _DELETE)
+                command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
                 message += f". To have a volume deleted with its claim again:\n  {command}"
             yield caveat in _WARNINGS, message

@@ -13,6 +13,7 @@ from ..wording import counted, listed, plural
 from .contents import Contents
 from .ending_claims import ending_claims, rescues
 from .kine import Kine
+from .kubectl import kubectl
 from .resources import split
 from .stall import NO_MANAGER, Pulse, pulse_of, stalled_watch
 from .stuck import Stuck, find_stuck
@@ -139,8 +140,8 @@ def _unavailable_api(stuck: Stuck) -> Cause:
         finding += ", so a namespace that is deleted would stay Terminating."
     cure = "Do not remove a namespace by force. Repair the service behind the API."
     if not apis:
-        return Cause(finding, f"{cure} To see which it is:", shell_command("kubectl", "get", "apiservices"))
-    command = shell_command("kubectl", "delete", "apiservice", "--", *apis)
+        return Cause(finding, f"{cure} To see which it is:", kubectl("get", "apiservices"))
+    command = kubectl("delete", "apiservice", "--", *apis)
     return Cause(finding, f"{cure} If that is gone for good, delete its APIService:", command)
 
 
@@ -157,11 +158,11 @@ def _clear_text(contents: Contents) -> Iterator[Cause]:
         finding = f"Encryption is on for {name}, but some can still be read in clear text: {'; '.join(places)}."
         if clear.current or clear.previous:
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
-            annotate = ("kubectl", "annotate", name, "--all", "-A", "--overwrite")
+            annotate = ("annotate", name, "--all", "-A", "--overwrite")
             yield Cause(
                 finding,
                 f"{elsewhere} To get it out of the table, write each object twice, and wait for compaction:",
-                f"{shell_command(*annotate, 'rewritten=yes')} && {shell_command(*annotate, 'rewritten-')}",
+                f"{kubectl(*annotate, 'rewritten=yes')} && {kubectl(*annotate, 'rewritten-')}",
             )
         elif clear.replaced:
             yield Cause(finding, f"Compaction removes it from the table within minutes. {elsewhere}")
@@ -178,7 +179,7 @@ def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
             "They slow down every list of pods, until it fails.",
             "Give Jobs a ttlSecondsAfterFinished, or have the program that makes the pods remove them. "
             "To delete them now, with their logs:",
-            shell_command("kubectl", "delete", "pods", *words, "--wait=false", "--field-selector", selector),
+            kubectl("delete", "pods", *words, "--wait=false", "--field-selector", selector),
         )
     if events.total() >= _MANY_OBJECTS:
         words, place = _where(events)
@@ -188,7 +189,7 @@ def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
             f"There are {events.total():,} events, {place}. They slow down lists, and each costs two writes.{mostly}",
             "Fix what they report, or they come back. They expire after the API server's --event-ttl, which begins "
             "anew whenever k8s-dqlite starts. To delete them now:",
-            shell_command("kubectl", "delete", "events", "--all", *words, "--wait=false"),
+            kubectl("delete", "events", "--all", *words, "--wait=false"),
         )
     if usage.total.bytes >= _LARGE:
         return  # `_size` names the resource

@@ -17,11 +17,17 @@ import pytest
 from dqshell.commands.framework import kept_options
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.kept_options import missing_options
+from dqshell.config import settings
+from dqshell.config.file import ConfigFile
 from dqshell.driver import Session
 from dqshell.errors import Busy
+from dqshell.kube.kubectl import kubectl
 from dqshell.output.wrapping import between_words
+from dqshell.products import PROFILES
+from dqshell.system.shell_command import GIVEN
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE
+from tests.config.machines import MICROK8S, write
 from tests.kube.conftest import File, Running, file, live  # noqa: F401
 from tests.kube.table import thing
 from tests.repl.terminal import CTRL_D, Terminal
@@ -166,6 +172,39 @@ def test_advice_reaches_a_cluster_with_tls(tls_cluster: Sandbox, database: str, 
     variables = {"DQSHELL_CONFIG": str(config)}
     done = within(*words, database, ".report", **variables)
     assert address in within(*printed(done, "report(?! --help)"), **variables).stdout
+
+
+@pytest.mark.parametrize(
+    ("words", "added"),
+    [
+        ("undrain n1", "-C prod --no-readonly"),
+        ("health --write db", "-C prod --no-readonly"),
+        ("db VACUUM", "-C prod --no-readonly"),
+        ("health", "-C prod"),
+        ("sql db", "-C prod"),
+        ("import db FILE", "-C prod"),
+        ("restore FILE db --dry-run", "-C prod"),
+        ("inspect", "DATA_DIR"),
+        ("inspect d", ""),
+        ("history", "--directory DATA_DIR"),
+    ],
+)
+def test_what_a_read_only_cluster_from_the_configuration_needs(words: str, added: str) -> None:
+    given = {"cluster": "prod"}
+    config = ConfigFile("config.toml", '[clusters.prod]\nservers = "a.invalid:1"\nread_only = true')
+    chosen = settings.cluster(given, {}, config)
+    assert missing_options({**given, "settings": chosen}, words.split()) == added.split()
+    assert "--no-readonly" not in missing_options({**given, "settings": chosen, "readonly": True}, words.split())
+
+
+def test_kubectl_is_that_of_the_distribution_on_this_machine(tmp_path: Path) -> None:
+    for name in "cluster.yaml", "cluster.crt", "cluster.key":
+        write(tmp_path, f"{MICROK8S}/{name}", "")
+    for servers, expected in (None, "microk8s kubectl get"), ("a.invalid:1", "kubectl get"):
+        with GIVEN:
+            given = {"cluster": "microk8s", "servers": servers}
+            GIVEN.values["settings"] = settings.cluster(given, {"DQSHELL_ROOT": str(tmp_path)}, None, PROFILES)
+            assert kubectl("get") == expected
 
 
 def test_a_private_key_is_not_repeated(tls_cluster: Sandbox) -> None:

@@ -141,6 +141,7 @@ class Call:
             if name := self._offered(file):
                 chosen = select({**self.values, "cluster": name}, variables, file)
                 GIVEN.values["cluster"] = name
+        GIVEN.values.setdefault("settings", chosen)  # those of .connect count only when it has succeeded
         self._check_readonly(chosen)
         return chosen
 

@@ -1,13 +1,14 @@
 """Choose which of the user's options a suggested command must repeat, to reach the same cluster or files.
 
 Permissions, such as --yes, --force and --no-readonly, are never repeated. Neither is what the environment sets, which
-the next command has, too.
+the next command has, too. But a repair gets --no-readonly if the configuration would refuse it.
 
 Beside the options, the given values have:
 
     command    the name of the command that runs
     opened     the database that it works on, if that was an argument
     connected  the servers that .connect has gone to
+    settings   the ChosenSettings of the cluster, once they are known
 """
 
 from __future__ import annotations
@@ -31,26 +32,37 @@ _SHORT = {"cluster": "-C", "servers": "-s", "cert": "-c", "key": "-k"}
 _EXAMINE_BOTH = ("health", "report", "compare")
 _READ_BOTH = (*_EXAMINE_BOTH, "kube undelete")
 
+# How a command that reads only files is told a directory. -C finds only that of an application.
+_DIRECTORY_WORDS = {"inspect": ["DATA_DIR"], "recover": ["DATA_DIR"], "history": ["--directory", "DATA_DIR"]}
+
 
 class _Suggestion(NamedTuple):
     name: str
     takes: Container[str | None]  # all options of the command
     own: Mapping[str, Any]  # those among its words
     arguments: Sequence[str]
+    repairs: bool  # a read-only session would refuse it, and it does not merely load the user's data
 
 
 @lru_cache  # parsing takes milliseconds, and thousands of messages may suggest the same command
 def _parse(words: tuple[str, ...]) -> _Suggestion:
     name, rest = split(words)
-    options = COMMANDS[name].load().options
+    command = COMMANDS[name].load()
+    options = command.options
     read = peek(options, rest)
     own = {option: read.params[option] for option in read.meta[ORDER]}
-    return _Suggestion(name, {option.name for option in options}, own, read.args)
+    if name == "sql":
+        repairs = len(read.args) > 1  # we suggest statements only for that
+    elif name == "health":
+        repairs = "write" in own or "prove" in own
+    else:
+        repairs = command.changes and name != "import" and "dry_run" not in own
+    return _Suggestion(name, {option.name for option in options}, own, read.args, repairs)
 
 
 def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]:
     """The options to add to the words of a command of dqshell."""
-    name, takes, own, arguments = _parse(tuple(words))
+    name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
         return []
     if "servers" not in takes and given.get("connected"):  # -C would lead to the files of the former cluster
@@ -59,10 +71,20 @@ def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]
     if _names_files(name, takes, own, arguments) or _names_another_cluster(own, wanted):
         return []
     wanted |= _way_to_files(given, name, own)
+    if chosen := given.get("settings"):
+        if name in _DIRECTORY_WORDS and not (wanted.get("directory") or _is_profile(own.get("cluster", chosen.name))):
+            return list(_DIRECTORY_WORDS[name])
+        wanted["no_readonly"] = repairs and chosen.is_configured("read_only") and not given.get("readonly")
     if name.startswith("kube"):
         wanted["database"] = _database_of_kubernetes(given)
     added = [option for option in wanted if option in takes and option not in own]
     return [word for option in added for word in _words(option, wanted[option])]
+
+
+def _is_profile(name: str | None) -> bool:
+    from ...products import PROFILES  # most advice does without them
+
+    return any(profile.name == name for profile in PROFILES)
 
 
 def _way_to_cluster(given: Mapping[str, Any]) -> dict[str, Any]:

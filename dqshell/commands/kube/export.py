@@ -18,7 +18,7 @@ from ...kube.resources import DEFINITIONS, NAMESPACES, SERVICES
 from ...kube.sources import Source
 from ...output.console import Console
 from ...output.steps import step_lines
-from ...system.shell_command import shell_command
+from ...system.shell_command import GIVEN, shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import NO_KEY_FROM_STDIN, show_options
@@ -108,6 +108,7 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
             console.notice(message)
     for problem in exported.problems:
         options.warn(console, problem)
+    _tell_how_to_read(console, path)
     apply = ["kubectl", "apply"]
     if exported.has_large:  # otherwise kubectl repeats each manifest in an annotation, whose size is limited
         apply.append("--server-side")
@@ -119,6 +120,13 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
         steps[:0] = [shell_command(*apply, definitions), wait]
     done = f"{path} has {counted(exported.written, 'object')}"
     return _result(done, path, exported.written, steps, not (exported.problems or source.is_damaged))
+
+
+def _tell_how_to_read(console: Console, path: str) -> None:
+    """Under sudo, only root can read the export, and only the user has the credentials for the new cluster."""
+    if GIVEN.sudo() and (user := console.environment.variables.get("SUDO_USER")):
+        chown = shell_command("chown", "-R", "--", f"{user}:", path)
+        console.notice(f"to let your kubectl read the files, first run: {chown}")
 
 
 def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.Exported) -> None:

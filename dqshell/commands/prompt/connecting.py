@@ -63,7 +63,7 @@ def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
         console.listed, console.must_be_fresh = before
         console.attend(old)
         raise
-    GIVEN.values.update(values, connected=None)
+    GIVEN.values.update(values, connected=None, settings=call.chosen)
     shell.use(session)
     console.cluster = name
     console.prompt_color = call.chosen.text("prompt_color") or "none"

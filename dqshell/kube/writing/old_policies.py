@@ -11,8 +11,8 @@ from collections import defaultdict
 from collections.abc import Iterable
 from enum import Enum, auto
 
-from ...system.shell_command import shell_command
 from ..kine import Kine
+from ..kubectl import kubectl
 from .declared import POLICY
 from .draft import Draft
 from .pods import may_be_mounted
@@ -68,4 +68,4 @@ def _command(names: list[str], policy: str, phase: str) -> str:
         {"op": "replace", "path": "/" + "/".join(POLICY), "value": policy},
     ]
     text = json.dumps(patch, separators=(",", ":"))
-    return "  " + shell_command("kubectl", "patch", "pv", *names, "--type=json", "-p", text)
+    return "  " + kubectl("patch", "pv", *names, "--type=json", "-p", text)

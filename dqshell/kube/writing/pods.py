@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...system.shell_command import shell_command
 from ...wording import listed, plural
+from ..kubectl import kubectl
 from ..resources import split
 from ..values import dig, records
 from .declared import PODS, ObjectState, states
@@ -60,4 +60,4 @@ def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
             f"Delete the {plural(len(names), 'pod')} {listed(names)} only after the data of the "
             f"{plural(len(held), 'claim')} {listed(held)} are safe. Now, that would erase them"
         )
-    return f"Afterwards, run: {shell_command('kubectl', 'delete', 'pod', *names, '-n', pods[0].key.namespace)}"
+    return f"Afterwards, run: {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"
