@@ -1,0 +1,106 @@
+"""Walk the source, so that no suggested command goes without sudo, or without the machine on which to run it.
+
+test_kept_options.py does the same for the options of dqshell's own commands.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+
+import pytest
+
+from dqshell import products
+from dqshell.system.shell_command import GIVEN, PROGRAMS, Sudo
+from tests.commands.hints import PACKAGE
+
+_MAKERS = ("shell_command", "exact_command", "remote_command")
+_TOOLS = tuple(product.tool for product in products.ALL)
+_AS_TEXT = re.compile(
+    rf"(?:^|`|: |\n +|&& |\| |\b(?:[Rr]un|[Uu]se|[Tt]ype) )(?:sudo|{'|'.join(PROGRAMS + _TOOLS)}) "
+    r"(?!out |could |for )"  # "find out" begins a sentence
+    r"|\bdqshell (?:config|profiles)\b"  # root has another configuration, and may read more
+)
+# What an application answers with a command that works only on some machines, and the words that name one.
+_BOUND = ("service", "add_command", "remove_command", "restore_command", "recover_command", "restart_watch_command")
+_PLACE = re.compile(r"\b(machine|another member|each node|[Hh]ere|[Tt]here|how_to_run)\b")
+
+# How the texts begin that are no command to paste, and the functions whose callers name the machine.
+ALLOWED: dict[str, str | tuple[str, ...]] = {
+    "commands/framework/help.py": "",  # examples
+    "commands/kube/history.py": "a backup of `microk8s dbctl`",
+    "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
+    "kube/dbctl.py": "`microk8s dbctl backup` can fail",
+    "copies/companions.py": "Copy both files",
+    "sandbox/forming.py": "",  # a sandbox needs no sudo
+    "sandbox/starting.py": "Install it",
+    "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
+    "products/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
+    "datadir/recovery_steps.py": "next_steps",
+    "products/product.py": "steps_for_lost",
+    "datadir/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
+}
+
+
+def _names_no_machine(function: ast.FunctionDef) -> bool:
+    body = function.body[1:] if ast.get_docstring(function) else function.body
+    calls = [node.func for part in body for node in ast.walk(part) if isinstance(node, ast.Call)]
+    is_bound = any(isinstance(called, ast.Attribute) and called.attr in _BOUND for called in calls)
+    return is_bound and not any(_PLACE.search(ast.unparse(part)) for part in body)
+
+
+def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[tuple[str, str]]:
+    """Yield each place, and what to do about it."""
+    match node:
+        case ast.Expr(ast.Constant()) | ast.keyword("help"):
+            return
+        case ast.Constant(str(text)) if _AS_TEXT.search(text):
+            yield text, "make the command with shell_command"
+        case ast.FormattedValue(ast.Attribute(attr="tool" | "admin")):
+            yield ast.unparse(node), "make the command with shell_command"
+        case ast.Call(ast.Name(maker), [ast.Constant(str(first)), *_]) if maker in _MAKERS and first[0] not in "-.":
+            if first not in ("dqshell", "sudo", "juju", *PROGRAMS):
+                yield first, "use tool_command, or say in shell_command.py who must run this program"
+            elif not is_in_function:
+                yield first, "make the command when the message is made"
+        case ast.FunctionDef(name) if _names_no_machine(node):
+            yield name, "say on which machine to run the command, as Product.how_to_run does"
+    for child in ast.iter_child_nodes(node):
+        yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
+
+
+@pytest.mark.thorough
+def test_no_command_in_a_message_bypasses_the_rules() -> None:
+    wrong = []
+    for path in sorted(PACKAGE.rglob("*.py")):
+        name = str(path.relative_to(PACKAGE))
+        for place, cure in _mistakes(ast.parse(path.read_text("utf-8"))):
+            if not place.startswith(ALLOWED.get(name, ())):
+                wrong.append(f"{name}: {place!r}: {cure}")
+    assert not wrong, "\n".join(wrong)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        'f"Run: systemctl restart {unit}"',
+        'f"{self.tool} cluster list"',
+        'START = shell_command("snap", "start", "lxd")',
+        'lambda: shell_command("umount", path)',
+        'def cure(): return f"Run: {product.service(home).restart}"',
+    ],
+)
+def test_the_search_finds_such_commands(source: str) -> None:
+    assert len(list(_mistakes(ast.parse(source)))) == 1
+
+
+@pytest.mark.parametrize("product", products.ALL, ids=lambda product: product.name)
+def test_all_commands_of_an_application_get_sudo(product: products.Product) -> None:
+    with GIVEN:
+        GIVEN.sudo = lambda: Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))
+        commands = [line for home in product.directories for line in vars(product.service(home)).values()]
+        commands += [product.add_command(), product.restore_command("m1"), product.recover_command("")]
+        commands.append(product.remove_command("m1", "m1.invalid:1", is_lost=True))
+    for command in filter(None, commands):
+        assert all(part.startswith(("sudo ", "juju ")) for part in re.split("; | && ", command)), command
