@@ -84,6 +84,7 @@ def _no_state_of_whoever_runs_the_tests(tmp_path_factory: pytest.TempPathFactory
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         patch.setattr("dqshell.system.directories.home", lambda: "/nowhere")
+        patch.setattr("dqshell.config.settings.SYSTEM_FILE", "/nowhere/etc/dqshell/config.toml")
         yield
 
 

@@ -65,6 +65,12 @@ class ConfigFile:
             numbered.append((line, text))
         return [f"{self.path}, line {line}: {text}" for line, text in sorted(numbered)]
 
+    def drop_commands(self) -> bool:
+        """Forget the settings that can run programs. Returns whether there were any."""
+        tables = [self.shell, *self.clusters.values()]
+        dropped = [table.pop(key) for table in tables for key in ("startup", "pager") if table.get(key)]
+        return bool(dropped)
+
     @cached_property
     def _lines(self) -> Mapping[tuple[str, ...], int]:
         return lines(self._text)
@@ -118,7 +124,8 @@ def read(path: str) -> ConfigFile:
     try:
         return ConfigFile(path, small_files.read(path).decode("utf-8-sig").replace("\r\n", "\n"))
     except OSError as error:
-        raise ConfigurationError(f"cannot read {path}: {reason_of(error)}") from None
+        advice = "Try sudo, or ask its owner for access." if isinstance(error, PermissionError) else None
+        raise ConfigurationError(f"cannot read {path}: {reason_of(error)}", advice=advice) from None
     except UnicodeDecodeError as error:
         file = ConfigFile(path, "")
         file.problems.append(("not UTF-8", error.object.count(b"\n", 0, error.start) + 1))

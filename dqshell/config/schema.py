@@ -255,7 +255,7 @@ CLUSTER = _table(
     Key("never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"),
     Key("startup", COMMANDS, "statements and dot-commands to run when the prompt opens, after those of [shell]"),
 )
-# These can run programs, so only the user's own file may set them, and no DSN.
+# These can run programs, so only a configuration file may set them, and no DSN.
 ONLY_IN_FILE = ("startup",)
 
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.

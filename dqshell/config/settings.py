@@ -1,4 +1,4 @@
-"""Decide which settings apply, and where each comes from: option > environment > file > profile.
+"""Decide which settings apply, and where each comes from: option > environment > files > profile.
 
 A cluster named with -C brings all its settings. Variables like DQSHELL_SERVERS and DQSHELL_CERT belong to another
 cluster, so they are ignored. Likewise, -s ignores the cluster in DQSHELL_CLUSTER. DQSHELL_READONLY applies to all
@@ -23,11 +23,13 @@ from .servers import GivenServers
 
 if TYPE_CHECKING:
     from .file import ConfigFile
+    from .merged import Configuration
     from .profiles import Profile
 
 
 CONFIG = "DQSHELL_CONFIG"
 NAME = "DQSHELL_CLUSTER"
+SYSTEM_FILE = "/etc/dqshell/config.toml"
 
 _TRUST = {"ca", "pin", "insecure"}  # the settings that decide which servers are trusted
 
@@ -37,6 +39,7 @@ class ChosenSettings:
 
     def __init__(self, keys: Mapping[str, Key], name: str | None = None) -> None:
         self.name = name  # of the cluster, if it was chosen by name
+        self.notices: list[str] = []  # about settings that were left out
         self._keys = keys
         self._values: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
         self._lasting: set[str] = set()  # the keys that the file or the profile sets
@@ -101,11 +104,39 @@ class ChosenSettings:
 
 
 def locate(variables: Mapping[str, str]) -> str | None:
-    """The path of config.toml, whether it exists or not. None if DQSHELL_CONFIG is empty."""
+    """The path of the user's config.toml, whether it exists or not. None if DQSHELL_CONFIG is empty."""
     if CONFIG in variables:
         return variables[CONFIG] or None
     base = variables.get("XDG_CONFIG_HOME") or os.path.join(variables.get("HOME") or directories.home(), ".config")
     return f"{base}/dqshell/config.toml"
+
+
+def locate_system(variables: Mapping[str, str]) -> str | None:
+    """The path of the machine's config.toml. None if there is none, or if DQSHELL_CONFIG replaces it."""
+    path = variables.get("DQSHELL_ROOT", "").rstrip("/") + SYSTEM_FILE
+    if CONFIG in variables or not os.path.isdir(os.path.dirname(path)) or _is_absent(path):
+        return None
+    return path
+
+
+def paths(variables: Mapping[str, str]) -> list[str]:
+    """The files to read, the user's first. Only one that DQSHELL_CONFIG names may be missing."""
+    return [path for path in (_own_path(variables), locate_system(variables)) if path is not None]
+
+
+def _own_path(variables: Mapping[str, str]) -> str | None:
+    path = locate(variables)
+    if path is None or (CONFIG not in variables and _is_absent(path)):
+        return None
+    return path
+
+
+def _is_absent(path: str) -> bool:
+    try:
+        os.stat(path)
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)  # reading it reports any other problem
+    return False
 
 
 def remembered() -> str:
@@ -126,23 +157,29 @@ def lost_locks() -> str:
 _pipes: dict[str, ConfigFile] = {}  # by path; a pipe can be read only once
 
 
-def load(variables: Mapping[str, str]) -> ConfigFile | None:
-    """The configuration file, if there is one. Raises ConfigurationError."""
-    path = locate(variables)
-    if path is None:
+def load(variables: Mapping[str, str]) -> Configuration | None:
+    """The configuration files, if there are any. Raises ConfigurationError for a fault of the user's file."""
+    own_path, system_path = _own_path(variables), locate_system(variables)
+    if own_path is None and system_path is None:
         return None
+    from .file import read  # a run without the files needs no TOML parser
+    from .merged import Configuration
+
+    own = _read_own(own_path) if own_path else None
+    try:
+        return Configuration(own, read(system_path) if system_path else None)
+    except ConfigurationError as error:
+        return Configuration(own, unreadable=error)
+
+
+def _read_own(path: str) -> ConfigFile:
+    from .file import read
+
     if path in _pipes:
         return _pipes[path]
     is_pipe = False
-    try:
+    with suppress(OSError):  # reading it reports the problem
         is_pipe = stat.S_ISFIFO(os.stat(path).st_mode)
-    except FileNotFoundError:
-        if CONFIG not in variables:  # only a file that was named must exist
-            return None
-    except OSError:
-        pass  # reading it reports the problem
-    from .file import read  # a run without the file needs no TOML parser
-
     file = read(path)
     file.check()
     if is_pipe:
@@ -162,7 +199,7 @@ def named(options: Mapping[str, object], variables: Mapping[str, str]) -> str | 
 def cluster(
     options: Mapping[str, object],
     variables: Mapping[str, str],
-    file: ConfigFile | None,
+    configuration: Configuration | None,
     profiles: Sequence[Profile] = (),
 ) -> ChosenSettings:
     """The settings for the chosen cluster. Raises ConfigurationError.
@@ -177,7 +214,7 @@ def cluster(
     chosen.add(given, lambda key: _flag_of(key, given[key]))
     chosen.add(exported, lambda key: CLUSTER[key].variable)
     if chosen.name is not None:
-        _add_named(chosen, chosen.name, variables, file, profiles)
+        _add_named(chosen, chosen.name, variables, configuration, profiles)
     if via := chosen.text("via"):
         # If no other source names servers, the members in --via are the servers.
         members = ",".join(pair.partition("=")[0] for pair in via.split(","))
@@ -221,20 +258,28 @@ def _add_named(
     chosen: ChosenSettings,
     name: str,
     variables: Mapping[str, str],
-    file: ConfigFile | None,
+    configuration: Configuration | None,
     profiles: Sequence[Profile],
 ) -> None:
-    """Add the settings with this name in the file, and those of the product with this name."""
-    clusters = file.clusters if file is not None else {}
-    if file is not None and name in clusters:
-        origin = partial(file.where, "clusters", name)
-        chosen.add(clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
+    """Add the settings with this name in the files, and those of the product with this name."""
+    clusters: list[str] = []
+    unreadable = None
+    if configuration is not None:
+        configuration.check(name)
+        clusters, unreadable = configuration.clusters, configuration.unreadable
+        for file in configuration.files_of(name):
+            origin = partial(file.where, "clusters", name)
+            chosen.add(file.clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
+        if unreadable is not None and not configuration.is_own(name):
+            chosen.notices.append(f"{unreadable.message}, so its settings do not apply")
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
         settings = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)
         chosen.add(settings, lambda _: f"profile {name}", is_lasting=True)
+    elif unreadable is not None and not (name in clusters and (chosen["servers"] or chosen["via"])):
+        raise unreadable.amended(context=f"cannot look up the cluster {name!r}")
     elif name not in clusters:
-        raise _no_such_cluster(name, [*sorted(clusters), *(profile.name for profile in profiles)])
+        raise _no_such_cluster(name, [*sorted(clusters), *(profile.name for profile in profiles)], variables)
 
 
 def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: bool) -> dict[str, Setting]:
@@ -253,14 +298,45 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
         raise ConfigurationError(f"{profile.description} is not reached from here: {error}", advice=advice) from None
 
 
-def _no_such_cluster(name: str, known: Sequence[str]) -> ConfigurationError:
+def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, str]) -> ConfigurationError:
     from difflib import get_close_matches  # only a mistake needs it
 
+    if path := _file_before_sudo(name, variables):
+        return ConfigurationError(
+            f"there is no cluster {name!r} under sudo: it is only in {path}",
+            advice=f"Move its section to {SYSTEM_FILE}, which applies to all users and to services. "
+            f"Or begin the command with: {exact_command('sudo', 'env', f'{CONFIG}={path}', 'dqshell')}",
+        )
     if close := get_close_matches(name, known, 1):
         advice = f"Did you mean {close[0]}?"
     else:
         advice = f"There are: {', '.join(known)}."
+    if "INVOCATION_ID" in variables and CONFIG not in variables:  # systemd sets it
+        advice += f" For a service, describe the cluster in {SYSTEM_FILE}."
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)
+
+
+def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
+    """The file of the user who has called sudo, if it has this cluster. Nothing else is taken from it."""
+    from .file import read
+
+    user = variables.get("SUDO_USER")
+    if not user or CONFIG in variables:
+        return None
+    path = os.path.expanduser(f"~{user}/.config/dqshell/config.toml")
+    with suppress(ConfigurationError):
+        if os.path.isfile(path) and cluster in read(path).clusters:
+            return path
+    return None
+
+
+def _may_run_commands(path: str, variables: Mapping[str, str]) -> bool:
+    """Whether `startup` and `pager` are taken from this file. They can run any program."""
+    if CONFIG in variables:  # the user has asked for this very file
+        return True
+    if path == locate(variables):
+        return not directories.is_of_caller(path)
+    return path == SYSTEM_FILE  # and not that of a container or a disk below DQSHELL_ROOT
 
 
 class StartupCommand(NamedTuple):
@@ -278,13 +354,20 @@ class Preferences(ChosenSettings):
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         super().__init__(SHELL)
-        self._file = file = load(variables)
+        self._configuration = configuration = load(variables)
         self.queries: dict[str, str] = {}  # SQL by name
-        self.clusters: dict[str, dict[str, Setting]] = {}  # their settings by name
-        if file is not None:
-            self.clusters = file.clusters
-            self.queries = file.queries
-            self.add(file.shell, lambda key: file.where("shell", key))
+        self.clusters: list[str] = []
+        if configuration is not None:
+            self.clusters = configuration.clusters
+            for file in configuration.files:
+                if not _may_run_commands(file.path, variables) and file.drop_commands():
+                    self.notices.append(
+                        f"startup and pager in {file.path} are ignored, because it is another user's file. "
+                        f"To use them, name it in {CONFIG}."
+                    )
+                self.notices += file.messages()[:1]
+                self.queries = file.queries | self.queries
+                self.add(file.shell, partial(file.where, "shell"))
         if "PAGER" in variables:
             self.add({"pager": variables["PAGER"]}, lambda _: "PAGER")
 
@@ -293,14 +376,14 @@ class Preferences(ChosenSettings):
 
     def startup(self, cluster: str) -> list[StartupCommand]:
         """The commands for the start of the prompt: those for all clusters, then those for the one with this name."""
-        if self._file is None:
+        if self._configuration is None:
             return []
-        sections = {("shell",): self._file.shell, ("clusters", cluster): self.clusters.get(cluster, {})}
-        return [
-            StartupCommand(text, self._file.where(*place, "startup"))
-            for place, values in sections.items()
-            for text in commands_in(values.get("startup"))
-        ]
+        commands = [StartupCommand(text, self.origin("startup")) for text in commands_in(self["startup"])]
+        for file in self._configuration.files_of(cluster):
+            if setting := file.clusters[cluster].get("startup"):
+                origin = file.where("clusters", cluster, "startup")
+                return commands + [StartupCommand(text, origin) for text in commands_in(setting)]
+        return commands
 
     def colour_at(self, addresses: Sequence[str]) -> str:
         """The `prompt_color` of the configured cluster that has one of these addresses, or "none"."""
@@ -309,11 +392,11 @@ class Preferences(ChosenSettings):
     @cached_property
     def _colours(self) -> dict[str, str]:
         colours: dict[str, str] = {}
-        for name, values in self.clusters.items():
-            if values.get("prompt_color", "none") != "none":
-                with suppress(ConfigurationError):  # it is reported to those who use that cluster
-                    addresses = cluster({"cluster": name}, {}, self._file).servers().addresses
-                    colours |= dict.fromkeys(addresses, str(values["prompt_color"]))
+        for name in self.clusters:
+            with suppress(ConfigurationError):  # it is reported to those who use that cluster
+                chosen = cluster({"cluster": name}, {}, self._configuration)
+                if chosen["prompt_color"] != "none":
+                    colours |= dict.fromkeys(chosen.servers().addresses, str(chosen["prompt_color"]))
         return colours
 
     def set(self, name: str, text: str) -> None:

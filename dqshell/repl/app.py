@@ -99,6 +99,8 @@ class Prompt:
     def _run_until_left(self) -> None:
         self._greet()
         try:
+            for notice in self._console.preferences.notices:
+                self._console.notice(notice)
             run_startup(
                 self._console.preferences.startup(self._console.cluster), self._run, self._can_run, self._console
             )

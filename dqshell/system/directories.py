@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 
 def state() -> str:
@@ -36,6 +37,42 @@ def home() -> str:
     A user without a home directory gets the root directory, where writing usually fails with an error.
     """
     return _expand_home("~")
+
+
+def is_of_caller(path: str) -> bool:
+    """Whether we are root, and the path is in a directory of the user who has become root, as after `sudo -E`."""
+    caller = _caller()
+    return bool(caller) and any(_owner(step) == caller for step in _steps(path))
+
+
+def _caller() -> int:
+    """The id of the user who has become root; 0 if there is none."""
+    if os.geteuid() != 0:
+        return 0
+    by_sudo = os.environ.get("SUDO_UID", "")
+    if by_sudo.isdecimal() and int(by_sudo):
+        return int(by_sudo)
+    # `su -m` and doas can keep HOME, too. But a container's root may rightly have its home in somebody's volume.
+    if owner := _owner(home()):
+        import pwd
+
+        with suppress(KeyError, OSError):
+            if os.path.samefile(pwd.getpwuid(owner).pw_dir, home()):
+                return owner
+    return 0
+
+
+def _steps(path: str) -> list[str]:
+    """The directories that lead to a path, from the top, and the path itself."""
+    names = os.path.abspath(path).split("/")
+    return ["/".join(names[:count]) for count in range(2, len(names) + 1)]
+
+
+def _owner(path: str) -> int | None:
+    try:
+        return os.stat(path).st_uid
+    except OSError:
+        return None
 
 
 def _expand_home(path: str) -> str:

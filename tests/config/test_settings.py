@@ -9,6 +9,7 @@ import pytest
 
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
+from dqshell.config.merged import Configuration
 from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
 from tests.facts import Facts
@@ -23,7 +24,7 @@ TEXT = (
     "[clusters.other]\nservers = 'dqlite://o.invalid:1/books?timeout=3&read-only'\nwait = 4\n"
     "[shell]\npager = 'most'\n"
 )
-FILE = ConfigFile("config.toml", TEXT)
+FILE = Configuration(ConfigFile("config.toml", TEXT))
 
 
 def cluster(options: dict[str, object] | None = None, **variables: str) -> ChosenSettings:
@@ -105,8 +106,10 @@ def test_a_flag_that_is_not_given_does_not_hide_what_the_file_says() -> None:
 @pytest.mark.parametrize("choice", [{"ca": "c.crt"}, {"pin": "p.crt"}, {"insecure": True}])
 def test_whom_to_trust_is_one_choice(choice: dict[str, object]) -> None:
     """A pin that was written down, or that any server is trusted, does not outdo an option."""
-    file = ConfigFile(
-        "/etc/x.toml", "[clusters.a]\nservers = 'a.invalid:1'\nca = 'ca.crt'\npin = 'pin.crt'\ninsecure = true\n"
+    file = Configuration(
+        ConfigFile(
+            "/etc/x.toml", "[clusters.a]\nservers = 'a.invalid:1'\nca = 'ca.crt'\npin = 'pin.crt'\ninsecure = true\n"
+        )
     )
     found = settings.cluster({"cluster": "a", **choice}, {}, file)
     assert {key: found[key] for key in ("ca", "pin", "insecure") if found[key]} == choice
@@ -115,8 +118,11 @@ def test_whom_to_trust_is_one_choice(choice: dict[str, object]) -> None:
 
 
 def test_paths_begin_at_the_file_that_they_stand_in() -> None:
-    file = ConfigFile(
-        "/etc/x.toml", "[clusters]\na.servers = 'file://a.yaml'\nb.servers = 'dqlite://b.invalid:1?cert=b.crt&pin=/p'\n"
+    file = Configuration(
+        ConfigFile(
+            "/etc/x.toml",
+            "[clusters]\na.servers = 'file://a.yaml'\nb.servers = 'dqlite://b.invalid:1?cert=b.crt&pin=/p'\n",
+        )
     )
     assert settings.cluster({"cluster": "a"}, {}, file)["servers"] == "file:///etc/a.yaml"
     found = settings.cluster({"cluster": "b"}, {}, file)
@@ -187,7 +193,7 @@ def test_a_file_that_is_not_there_is_missed_only_if_it_was_named(tmp_path: Path)
     (tmp_path / "dqshell" / "config.toml").write_text("[shell]\nkeys = 'vi'\n")
     file = settings.load({"XDG_CONFIG_HOME": str(tmp_path)})
     assert file is not None
-    assert file.shell == {"keys": "vi"}
+    assert file.own.shell == {"keys": "vi"}
     (tmp_path / "dqshell" / "config.toml").write_text("[shell]\nkeys = 'ed'\n")
     with pytest.raises(ConfigurationError, match="line 2: keys"):
         settings.load({"XDG_CONFIG_HOME": str(tmp_path)})

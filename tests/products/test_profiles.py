@@ -11,6 +11,7 @@ import pytest
 
 from dqshell import products
 from dqshell.config.file import ConfigFile
+from dqshell.config.merged import Configuration
 from dqshell.config.profiles import Absent, Denied
 from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
@@ -196,7 +197,7 @@ def test_a_leftover_directory_does_not_hide_one_that_may_not_be_looked_at() -> N
 
 
 def cluster(options: dict[str, object], root: Path, text: str = "") -> ChosenSettings:
-    return select(options, {"DQSHELL_ROOT": str(root)}, ConfigFile("config.toml", text))
+    return select(options, {"DQSHELL_ROOT": str(root)}, Configuration(ConfigFile("config.toml", text)))
 
 
 def test_the_file_may_change_and_extend_a_profile(tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ from .result import Result
 
 if TYPE_CHECKING:
     from ...cluster.planning.policy import Policy
-    from ...config.file import ConfigFile
+    from ...config.merged import Configuration
     from ...driver import Session
     from ...driver.sessions.exactly_once.journal import Journal
     from .dot_command import Shell
@@ -145,7 +145,7 @@ class Call:
         self._check_readonly(chosen)
         return chosen
 
-    def _offered(self, file: ConfigFile | None) -> str | None:
+    def _offered(self, file: Configuration | None) -> str | None:
         """The name of the only known cluster, if the user agrees to use it.
 
         Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,
@@ -159,6 +159,10 @@ class Call:
             known = {name: f"{name!r} in the configuration file" for name in file.clusters}
         for profile in here:
             known.setdefault(profile.name, f"{profile.description} on this machine")
+        if not known and file is not None:
+            file.check("")
+            if file.unreadable is not None:
+                raise file.unreadable.amended(context="no servers given")
         if not known and denied:
             reasons = "; ".join(f"{profile.description} may be on this machine: {error}" for profile, error in denied)
             raise ConfigurationError(f"no servers given; {reasons}", advice="Try sudo, or use -s host:port.")
@@ -184,7 +188,7 @@ class Call:
         chosen = self.chosen
         servers = chosen.servers()
         addresses = usable(servers)
-        notices = servers.flaws
+        notices = chosen.notices + servers.flaws
         tls = credentials(chosen, is_watched=self.environment.interactive)
         if tls is None:
             network = network_of(chosen, None, addresses)

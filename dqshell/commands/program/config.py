@@ -21,30 +21,35 @@ from .config_mistakes import mistakes
 @click.command(cls=Command)
 @show_options
 def config(call: Call) -> Result:
-    """Show the settings for the selected cluster, and where each comes from: an option, a variable, a line of the
-    configuration file, or a profile. `config check` looks for mistakes in the file.
+    """Show the settings for the selected cluster, and where each comes from: an option, a variable, a line of a
+    configuration file, or a profile. `config check` looks for mistakes in the files.
 
     Examples:
       dqshell config
       dqshell -C prod config
     """
     console, variables = call.console, call.environment.variables
-    file = settings.load(variables)
-    chosen = select(call.values, variables, file)
+    configuration = settings.load(variables)
+    chosen = select(call.values, variables, configuration)
     prompt = settings.Preferences(variables)
-    where = settings.locate(variables) or "none"
-    if file is None:
-        where += " (not there)"
-    elif file.clusters:
-        where += f", with the clusters {', '.join(sorted(file.clusters))}"
-    console.notice(f"configuration file: {where}")
+    files = configuration.files if configuration is not None else []
+    if configuration is None or configuration.own is None:
+        console.notice(f"configuration file: {settings.locate(variables) or 'none'} (not there)")
+    for file in files:
+        clusters = f", with the clusters {', '.join(sorted(file.clusters))}" if file.clusters else ""
+        console.notice(f"configuration file: {file.path}{clusters}")
+    if configuration is not None and configuration.unreadable is not None:
+        console.notice(configuration.unreadable.message)
+    for notice in prompt.notices:
+        console.notice(notice)
     section = f"clusters.{chosen.name}" if chosen.name else "cluster"
     rows = [
         (section, name, _printable(chosen[name], key), chosen.origin(name) or None) for name, key in CLUSTER.items()
     ]
     rows += [("shell", name, _printable(prompt[name], key), prompt.origin(name) or None) for name, key in SHELL.items()]
-    if file is not None:
-        rows += [("queries", name, text, file.where("queries", name)) for name, text in file.queries.items()]
+    for name, text in prompt.queries.items():
+        origin = next(file.where("queries", name) for file in files if name in file.queries)
+        rows.append(("queries", name, text, origin))
     return Result.table(("section", "key", "value", "origin"), rows)
 
 
@@ -60,18 +65,27 @@ def _printable(value: Setting | None, key: Key) -> Setting | None:
 @click.command(cls=Command)
 @show_options
 def check(call: Call) -> Result:
-    """Look for mistakes in the configuration file, and print each with its line. Exits with 1 if there are any.
+    """Look for mistakes in the configuration files, and print each with its line. Exits with 1 if there are any.
 
     Examples:
       dqshell config check
     """
-    path = settings.locate(call.environment.variables)
-    if path is None:
+    variables = call.environment.variables
+    own = settings.locate(variables)
+    if own is None:
         raise ConfigurationError("no configuration file is used", advice=f"{settings.CONFIG} is empty.")
-    messages = mistakes(call, path)
-    if not messages:
-        call.console.notice(f"{path}: no mistakes")
-    rows = [{"file": path, "mistake": text} for text in messages]
+    rows = []
+    for path in settings.paths(variables) or [own]:
+        try:
+            found = mistakes(call, path)
+        except ConfigurationError as error:
+            if path == own:
+                raise
+            found = [error.message]  # which must not hide the mistakes in the user's file
+        if not found:
+            call.console.notice(f"{path}: no mistakes")
+        rows += [{"file": path, "mistake": text} for text in found]
+    messages = [row["mistake"] for row in rows]
     return Result(rows, [], messages, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
 
 

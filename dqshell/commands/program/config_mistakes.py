@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 
 from ...config.file import ConfigFile, Problem, read
+from ...config.merged import Configuration
 from ...config.schema import CLUSTER, is_fingerprint
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import is_pem, where_from
@@ -48,7 +49,7 @@ def _problems_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Pr
         # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
         trial = Call(call.environment, {})
         try:
-            trial.chosen = select({"cluster": name}, {}, file)
+            trial.chosen = select({"cluster": name}, {}, Configuration(file))
             trial.reach(quietly=True)
         except Error as error:
             yield error.message, ("clusters", name, "servers")

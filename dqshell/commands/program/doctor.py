@@ -129,18 +129,21 @@ def _check_state_directory(call: Call) -> Finding:
 
 
 def _check_configuration(call: Call) -> Finding:
-    path = settings.locate(call.environment.variables)
-    if path is None:
+    own = settings.locate(call.environment.variables)
+    if own is None:
         return Finding(OK, f"none: {settings.CONFIG} is empty")
-    if settings.CONFIG not in call.environment.variables and not os.path.exists(path):
-        return Finding(OK, f"{path} (not there)")
-    try:
-        messages = mistakes(call, path)
-    except ConfigurationError as error:
-        messages = [error.message]
-    if messages:
-        return Finding(BAD, messages[0], f"'{shell_command('dqshell', 'config', 'check')}' shows all mistakes in it.")
-    return Finding(OK, path)
+    paths = settings.paths(call.environment.variables)
+    for path in paths:
+        # The machine's file, or a key that it names, may be meant for root alone.
+        state = BAD if path == own or os.geteuid() == 0 else WARNING
+        try:
+            messages = mistakes(call, path)
+        except ConfigurationError as error:
+            return Finding(state, error.message, error.advice)
+        if messages:
+            check = shell_command("dqshell", "config", "check")
+            return Finding(state, messages[0], f"'{check}' shows all mistakes in it.")
+    return Finding(OK, ", ".join(paths) or f"{own} (not there)")
 
 
 def _check_profiles(call: Call) -> Finding:

@@ -17,7 +17,7 @@ from ..transport.dial import check_address
 from .network import Network
 
 if TYPE_CHECKING:
-    from ...config.file import ConfigFile
+    from ...config.merged import Configuration
     from ...products import Product
 
 
@@ -50,7 +50,7 @@ def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
     return select(given, os.environ, file)
 
 
-def select(options: Mapping[str, object], variables: Mapping[str, str], file: ConfigFile | None) -> ChosenSettings:
+def select(options: Mapping[str, object], variables: Mapping[str, str], file: Configuration | None) -> ChosenSettings:
     """The settings for the cluster that the options choose, which may be a product's. Raises ConfigurationError."""
     if settings.named(options, variables) is None:
         return settings.cluster(options, variables, file)

@@ -1,0 +1,112 @@
+"""The machine's config.toml lies below the user's."""
+
+from __future__ import annotations
+
+import json
+import pwd
+import shlex
+from types import SimpleNamespace
+
+import pytest
+
+from dqshell.config import settings
+from dqshell.driver import connect
+from tests.cli.program import within
+from tests.config.machines import closed, public, write
+from tests.facts import Facts
+
+SYSTEM = "/etc/dqshell/config.toml"
+OWN = "/home/.config/dqshell/config.toml"
+PROD = "[clusters.prod]\nservers = 'a.invalid:1'\ncert = 'a.crt'\nwait = 1\n"
+
+
+@pytest.fixture
+def root(monkeypatch):
+    with public() as root:
+        monkeypatch.setattr(settings, "SYSTEM_FILE", f"{root}{SYSTEM}")
+        yield root
+
+
+def run(root, *words, **variables):
+    return within(*words, **{"HOME": f"{root}/home", "DQSHELL_ROOT": "", **variables})
+
+
+def shown(root, name="prod", **variables):
+    done = run(root, "config", "-C", name, "-f", "json", **variables)
+    assert done.code == 0, done
+    return {row["key"]: (row["value"], row["origin"]) for row in json.loads(done.stdout)}
+
+
+def test_the_user_overrides_single_keys_and_paths_begin_at_their_own_file(root):
+    write(root, SYSTEM, f"{PROD}[shell]\nkeys = 'vi'\nmode = 'box'\n[queries]\na = '1'\nb = '2'\n")
+    write(root, OWN, "[clusters.prod]\nwait = 2\nkey = 'a.key'\n[shell]\nmode = 'csv'\n[queries]\nb = '3'\n")
+    found = shown(root)
+    assert found["cert"] == (f"{root}/etc/dqshell/a.crt", f"{root}{SYSTEM}, line 3")
+    assert found["key"] == (f"{root}/home/.config/dqshell/a.key", f"{root}{OWN}, line 3")
+    assert [found[key][0] for key in ("wait", "keys", "mode", "a", "b")] == [2, "vi", "csv", "1", "3"]
+    assert found["b"][1] == f"{root}{OWN}, line 7"
+
+
+@pytest.mark.parametrize("system", [PROD, "not TOML"])
+@pytest.mark.parametrize("line", ["servers = 'b.invalid:1'", "via = 'b.invalid:1=c.invalid:1'"])
+def test_a_cluster_with_the_users_own_servers_stays_as_it_is(root, system, line):
+    write(root, OWN, f"[clusters.prod]\n{line}\n")
+    before = shown(root)
+    write(root, SYSTEM, system)
+    assert shown(root) == before
+    with closed(root / "etc/dqshell"):
+        assert shown(root) == before
+
+
+def test_the_variable_replaces_both_files(root):
+    write(root, SYSTEM, PROD)
+    write(root, "other.toml", "")
+    for path in "", f"{root}/other.toml":
+        assert run(root, "config", "-C", "prod", DQSHELL_CONFIG=path).first == Facts("no cluster 'prod'")
+
+
+@pytest.mark.parametrize("path", ["etc/dqshell", "etc/dqshell/config.toml"])
+def test_a_file_that_cannot_be_read_is_not_taken_for_absent(root, path):
+    write(root, SYSTEM, PROD)
+    shown(root)  # imports what another user may be unable to read
+    with closed(root / path):
+        for words in ["config", "-C", "prod"], ["config"], ["config", "check"]:
+            done = run(root, *words)
+            assert f"cannot read {root}{SYSTEM}" in done.stdout + done.stderr
+
+
+def test_mistakes_are_found_in_both_files(root):
+    write(root, SYSTEM, f"{PROD}read_onyl = true\n")
+    assert run(root, "config", "-C", "prod").first == Facts(f"{root}{SYSTEM}, line 5")
+    assert f"{SYSTEM}, line 3" in run(root, "doctor").stdout
+    write(root, OWN, "[shel]\n")
+    rows = json.loads(run(root, "config", "check", "-f", "json").stdout)
+    assert {row["file"] for row in rows} == {f"{root}{OWN}", f"{root}{SYSTEM}"}
+
+
+def test_commands_the_library_and_completion_know_the_machines_clusters(root, cluster, database, monkeypatch):
+    write(root, SYSTEM, f"[clusters.prod]\nservers = {cluster.addresses}\ndatabase = '{database}'\ncreate = true\n")
+    assert run(root, "-C", "prod", "-e", "SELECT 1").stdout == "1\n"
+    assert "prod" in run(root, _DQSHELL_COMPLETE="bash_complete", COMP_LINE="dqshell -C pr").stdout
+    monkeypatch.setattr("os.environ", {"HOME": str(root)})
+    connection = connect("prod")
+    assert connection.execute("SELECT 1").fetchall() == [(1,)]
+    connection.close()
+
+
+def test_sudo_says_how_to_reach_a_cluster_of_the_callers_file(root, monkeypatch):
+    write(root, OWN, PROD)
+    monkeypatch.setattr(pwd, "getpwnam", lambda _: SimpleNamespace(pw_dir=f"{root}/home"))
+    done = run(root, "config", "-C", "prod", HOME="/nowhere", SUDO_USER="ada")
+    assert (done.code, done.stderr) == (2, Facts(f"{root}{OWN}", f"{root}{SYSTEM}"))
+    name, value = shlex.split(done.stderr.partition("sudo env ")[2])[0].split("=")
+    assert shown(root, HOME="/nowhere", **{name: value})["wait"][0] == 1
+
+
+def test_no_commands_are_taken_from_the_file_of_a_container(root, monkeypatch):
+    write(root, SYSTEM, f"{PROD}startup = '.timer on'\n[shell]\npager = 'more'\nstartup = '.mode box'\n")
+    assert [command.text for command in settings.Preferences({}).startup("prod")] == [".mode box", ".timer on"]
+    monkeypatch.setattr(settings, "SYSTEM_FILE", SYSTEM)
+    preferences = settings.Preferences({"DQSHELL_ROOT": str(root)})
+    assert (preferences.clusters, preferences.startup("prod"), preferences["pager"]) == (["prod"], [], None)
+    assert preferences.notices == [Facts(f"{root}{SYSTEM}", "ignored")]
