@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..errors import SandboxError
+from ..errors import SandboxError, reason_of
 from ..system import directories, small_files
 from ..system.shell_command import shell_command
 
@@ -83,7 +83,7 @@ class SandboxRecord:
 
 def default_directory() -> str:
     """The directory of the user's sandbox if none is named."""
-    return os.path.join(directories.state(), "sandbox")
+    return os.path.dirname(directories.newest(os.path.join(directories.state(), "sandbox", STATE_FILE)))
 
 
 def sandbox_command(name: str, directory: str) -> str:
@@ -108,5 +108,8 @@ def read(directory: str | Path) -> SandboxRecord:
             f"there is no sandbox in {home}",
             advice=f"To start one: {sandbox_command('up', home)}",
         ) from None
+    except PermissionError as error:
+        advice = directories.how_to_mend(error) or "Try sudo."
+        raise SandboxError(f"{path} cannot be read: {reason_of(error)}", advice=advice) from None
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise SandboxError(f"{path} cannot be read: {error}", advice=f"Remove {home} by hand.") from error

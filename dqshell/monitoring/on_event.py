@@ -91,20 +91,27 @@ class OnEvent:
 
     def _open(self, path: str) -> None:
         """Continue where the last watch has ended."""
+        earlier = directories.newest(path)  # before we create the file
         try:
             os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
             self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             self._notice(f"after a restart, events may be repeated: cannot write {path}: {reason_of(error)}")
+            if advice := directories.how_to_mend(error):
+                self._notice(advice)
             return
         if not try_to_lock(self._descriptor):
             os.close(self._descriptor)
             raise Refused("another dqshell runs this command for the events of this cluster")
         try:
-            if os.fstat(self._descriptor).st_size:
-                state_file.load(path, self._watch.restore)
-        except (OSError, state_file.Damaged):
-            self._notice(f"{path} is damaged, so events since the last watch are not known")
+            if os.path.getsize(earlier):
+                state_file.load(earlier, self._watch.restore)
+                if earlier != path:
+                    self._save()
+        except OSError as error:
+            self._notice(f"{state_file.unreadable(earlier, error)}, so events since the last watch are not known")
+        except state_file.Damaged:
+            self._notice(f"{earlier} is damaged, so events since the last watch are not known")
 
     def _save(self) -> None:
         """Write in place. The lock is on this very file, so `state_file.save` would lose it."""

@@ -238,7 +238,7 @@ class Editor:
         return {
             "NODE": lambda: [*self._addresses(), SELF],
             "VOTER": lambda: [*self._addresses(), SELF],
-            "QUERY": lambda: queries.names(self._preferences),
+            "QUERY": lambda: queries.names(self._preferences, quietly=True),
             "DATABASE": self._databases,
             "CLUSTER": lambda: list(self._preferences.clusters),
         }

@@ -48,14 +48,7 @@ class InputHistory(History):
         self._reading.start()
 
     def _read(self) -> None:
-        data = b""
-        if os.path.isfile(self._path):
-            with suppress(OSError), open(self._path, "rb") as file:
-                begin = max(os.fstat(file.fileno()).st_size - _TAIL_SIZE, 0)
-                file.seek(begin)
-                data = file.read(_TAIL_SIZE)
-                if begin:  # leave out a part of an entry
-                    data = data[data.find(b"\n# ") + 1 :]
+        data = b"".join(map(_tail_of, directories.copies(self._path)))
         blocks = re.findall(r"(?m)(?:^\+[^\n]*\n?)+", data.decode("utf-8", "replace"))
         self._entries = [entry[1:].removesuffix("\n").replace("\n+", "\n") for entry in blocks]
         self._text = "".join(f"\n{entry}" for entry in self._entries)
@@ -83,6 +76,8 @@ class InputHistory(History):
             small_files.append(self._path, text.encode("utf-8", "replace"))
         except OSError as error:
             self._notice(f"no history is kept: {self._path}: {reason_of(error)}")
+            if advice := directories.how_to_mend(error):
+                self._notice(advice)
             self._path = ""
 
     def rest_of(self, beginning: str) -> str:
@@ -104,6 +99,19 @@ class InputHistory(History):
             return buffer.document
 
         buffer.document_for_search = search_if_known  # type: ignore[method-assign]
+
+
+def _tail_of(path: str) -> bytes:
+    """The last entries in a file of history."""
+    data = b""
+    if os.path.isfile(path):
+        with suppress(OSError), open(path, "rb") as file:
+            begin = max(os.fstat(file.fileno()).st_size - _TAIL_SIZE, 0)
+            file.seek(begin)
+            data = file.read(_TAIL_SIZE)
+            if begin:  # leave out a part of an entry
+                data = data[data.find(b"\n# ") + 1 :]
+    return data
 
 
 class SuggestFromHistory(AutoSuggest):

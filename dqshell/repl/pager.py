@@ -9,6 +9,7 @@ from ..errors import Cancelled
 from ..output.console import SeenEnough
 from ..output.output_file import start_command
 from ..render.values import cell_width
+from ..system import directories
 from ..system.environment import Environment, Writer
 from ..system.interrupts import wait_for_end
 
@@ -83,6 +84,8 @@ class Pager:
     def _start(self) -> None:
         self._environment.stdout.flush()
         variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
+        if directories.is_of_caller(directories.home()):
+            variables["LESSHISTFILE"] = "-"  # or less would leave a file of root's there
         if self.has_table:
             variables["LESS"] = f"-S {variables.get('LESS', '')}"  # for PAGER=less; the user's own options win
         elif self._has_long_lines and self._command == self.USUAL:

@@ -26,6 +26,7 @@ from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandb
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
+from ..system.directories import how_to_mend
 from ..system.interrupts import wait
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
@@ -338,4 +339,4 @@ def _already_exists(directory: str) -> SandboxError:
 
 
 def _no_sandbox_in(directory: str, error: OSError) -> SandboxError:
-    return SandboxError(f"no sandbox can be made in {directory}: {reason_of(error)}")
+    return SandboxError(f"no sandbox can be made in {directory}: {reason_of(error)}", advice=how_to_mend(error))

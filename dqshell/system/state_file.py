@@ -5,14 +5,16 @@ All of this also works on a file system without locks. There, nothing keeps two 
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any, TypeVar
 
-from . import small_files
-from .atomic_file import AtomicFile, explained, try_to_lock
+from ..errors import ConfigurationError, reason_of
+from . import directories, small_files
+from .atomic_file import AtomicFile, cannot, try_to_lock
 from .interrupts import sleep
 
 _T = TypeVar("_T")
@@ -31,7 +33,7 @@ def load(
 
     The file may have `limit` bytes. `errors` is that of bytes.decode.
     """
-    data = small_files.read(path, limit)
+    data = small_files.read(directories.newest(path), limit)
     try:
         return parse(json.loads(data.decode(json.detect_encoding(data), errors)))
     except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
@@ -44,11 +46,28 @@ def save(path: str | os.PathLike[str], facts: object, private: bool = False) -> 
     If it is `private`, only its owner can read it, and its directory if that is new.
     """
     path = os.fspath(path)
-    with explained("write", path):
+    try:
         os.makedirs(os.path.dirname(path), 0o700 if private else 0o777, exist_ok=True)
+        check_writable(os.path.dirname(path))
         with AtomicFile(path, replace=True, needs_lock=False) as atomic:
             atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
             atomic.publish(private)
+    except OSError as error:
+        raise cannot("write", path, error).amended(advice=directories.how_to_mend(error) or "") from None
+
+
+def check_writable(folder: str | os.PathLike[str]) -> None:
+    """Raise PermissionError if the folder exists, and we may not add or remove files there."""
+    if not os.path.isdir(folder) or os.access(folder, os.W_OK, effective_ids=True):
+        return
+    if not os.statvfs(folder).f_flag & os.ST_RDONLY:  # which is no matter of permissions
+        raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), os.fspath(folder))
+
+
+def unreadable(path: str | os.PathLike[str], error: OSError) -> ConfigurationError:
+    """The error for a file or folder of state that cannot be read, with the command that mends that."""
+    message = f"cannot read {error.filename or path}: {reason_of(error)}"
+    return ConfigurationError(message, advice=directories.how_to_mend(error))
 
 
 @contextmanager
@@ -57,10 +76,14 @@ def locked(directory: str | os.PathLike[str], wait: bool = False) -> Iterator[bo
 
     Raises OSError if the directory cannot be opened, and Cancelled.
     """
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        while not (is_ours := try_to_lock(descriptor)) and wait:
-            sleep(_PAUSE)
+    with ExitStack() as stack:
+        is_ours = True
+        # A link can make both copies one directory, which cannot be locked twice.
+        for copy in dict.fromkeys(map(os.path.realpath, directories.copies(directory))):
+            descriptor = os.open(copy, os.O_RDONLY | os.O_DIRECTORY)
+            stack.callback(os.close, descriptor)
+            while not (is_ours := try_to_lock(descriptor)) and wait:
+                sleep(_PAUSE)
+            if not is_ours:
+                break
         yield is_ours
-    finally:
-        os.close(descriptor)

@@ -8,6 +8,7 @@ before it had restarted.
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -82,7 +83,8 @@ class DrainRecord:
         try:
             state_file.save(self.path, facts)
         except Error as error:
-            raise ConfigurationError(f"{error}; undrain needs this file to reverse the drain") from None
+            message = f"{error}; undrain needs this file to reverse the drain"
+            raise ConfigurationError(message, advice=error.advice) from None
 
     def replace_with(self, earlier: DrainRecord | None) -> None:
         """Restore the record that existed before this one was saved."""
@@ -93,8 +95,7 @@ class DrainRecord:
             self.forget()
 
     def forget(self) -> None:
-        with suppress(OSError):
-            self.path.unlink()
+        directories.remove(self.path)
 
 
 def new(node: Member, members: Iterable[Member]) -> DrainRecord:
@@ -119,15 +120,36 @@ def is_same_cluster(recorded: Mapping[int, str], members: Iterable[Member]) -> b
 
 
 def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:
-    """The newest record of this node in this cluster."""
+    """The newest record of this node in this cluster. Raises ConfigurationError if one cannot be read."""
     found = [record for record in _records_of(node) if is_same_cluster(record.members, members)]
     return max(found, key=lambda record: record.when, default=None)
 
 
+def readable(node: Member, members: Sequence[Member]) -> DrainRecord | None:
+    """The same for commands that can do without it: None if it cannot be read. They report the `warnings`."""
+    with suppress(ConfigurationError):
+        return find(node, members)
+    return None
+
+
+def warnings() -> list[str]:
+    """A warning if this user cannot read the records, or could not delete one after an undrain."""
+    try:
+        if _records():
+            state_file.check_writable(_directory())
+    except ConfigurationError as error:
+        return [f"{error}, so drains from this machine are not known. {error.advice}".rstrip()]
+    except OSError as error:
+        advice = directories.how_to_mend(error) or ""
+        return [f"cannot write {_directory()}, so a node stays on record after undrain. {advice}".rstrip()]
+    return []
+
+
 def forget(node: Member) -> None:
     """Delete the records of the node with this id and address."""
-    for record in _records_of(node):
-        record.forget()
+    with suppress(ConfigurationError):  # see `warnings`
+        for record in _records_of(node):
+            record.forget()
 
 
 def marked(members: Sequence[Member]) -> list[Member]:
@@ -137,7 +159,7 @@ def marked(members: Sequence[Member]) -> list[Member]:
     """
 
     def is_drained(member: Member) -> bool:
-        record = find(member, members)
+        record = readable(member, members)
         if record is None:
             return False
         _, drained_role = record.roles.get(member.id, (member.role, member.role))
@@ -156,14 +178,13 @@ def note_early_undrain(node: Member, members: Sequence[Member]) -> None:
 def early_undrain(node: Member, members: Sequence[Member]) -> float | None:
     """When that was last noted, in seconds since 1970; None if not since its last drain."""
     try:
-        return _note_of(node, members).stat().st_mtime
+        return os.path.getmtime(directories.newest(_note_of(node, members)))
     except OSError:
         return None
 
 
 def forget_early_undrain(node: Member, members: Sequence[Member]) -> None:
-    with suppress(OSError):
-        _note_of(node, members).unlink()
+    directories.remove(_note_of(node, members))
 
 
 def _note_of(node: Member, members: Sequence[Member]) -> Path:
@@ -182,11 +203,23 @@ def one_at_a_time() -> Iterator[None]:
 
 def _records_of(node: Member) -> list[DrainRecord]:
     """The undamaged records of the node with this id and address."""
+    return [record for record in _records(f"{node.id:x}-") if record.members.get(node.id) == node.address]
+
+
+def _records(prefix: str = "") -> list[DrainRecord]:
+    """The undamaged records whose names begin like this. Raises ConfigurationError if any cannot be read."""
+    folder = _directory()
     records = []
-    for path in _directory().glob(f"{node.id:x}-*.json"):
-        with suppress(OSError, state_file.Damaged):
-            records.append(state_file.load(path, partial(_parse, path)))
-    return [record for record in records if record.members.get(node.id) == node.address]
+    try:
+        for name in directories.names(folder):
+            if name.startswith(prefix) and name.endswith(".json"):
+                with suppress(FileNotFoundError, IsADirectoryError, state_file.Damaged):
+                    records.append(state_file.load(folder / name, partial(_parse, folder / name)))
+    except NotADirectoryError:
+        pass  # as with HOME=/dev/null, where nothing was ever stored
+    except OSError as error:
+        raise state_file.unreadable(folder, error) from None
+    return records
 
 
 def _parse(path: Path, facts: Any) -> DrainRecord:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import stat
 import sys
@@ -120,12 +121,31 @@ def _check_state_directory(call: Call) -> Finding:
     """Check the directory of the history and the sandbox."""
     path = Path(directories.state())
     # The directory is made on first use, so its nearest existing parent decides until then.
-    nearest = next(parent for parent in (path, *path.parents) if parent.exists())
-    if not os.access(nearest, os.W_OK):
-        return Finding(BAD, str(path), f"{nearest} cannot be written to, so the prompt keeps no history.")
+    nearest = next(parent for parent in (path, *path.parents) if os.path.exists(parent))
+    if not os.access(nearest, os.W_OK | os.X_OK, effective_ids=True):
+        problem = f"{nearest} cannot be written to, so the prompt keeps no history."
+        return Finding(BAD, str(path), _with_remedy(problem, str(nearest)))
+    if denied := _first_denied(directories.state()) or _first_denied(directories.data()):
+        return Finding(WARNING, str(path), _with_remedy(f"{denied} cannot be read or changed.", denied))
     if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
         return Finding(WARNING, str(path), f"Others may write to it: {shell_command('chmod', '700', str(path))}")
     return Finding(OK, str(path))
+
+
+def _first_denied(directory: str) -> str | None:
+    """A file or folder at or below the directory that we may not both read and write."""
+    paths = [directory]
+    for folder, folders, files in os.walk(directory):
+        paths += [os.path.join(folder, name) for name in folders + files]
+    for path in paths:
+        if not os.access(path, os.R_OK | os.W_OK, effective_ids=True) and os.path.exists(path):
+            return path
+    return None
+
+
+def _with_remedy(problem: str, path: str) -> str:
+    remedy = directories.how_to_mend(PermissionError(errno.EACCES, problem, path))
+    return f"{problem} {remedy}" if remedy else problem
 
 
 def _check_configuration(call: Call) -> Finding:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
+
 import click
 
 from ...config.sandbox import default_directory
 from ...config.schema import number
 from ...driver import Session, role_name
-from ...errors import InterfaceError
+from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
+from ...system import directories
 from ...system.shell_command import GIVEN, exact_command, shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
@@ -187,6 +190,11 @@ def _act_on_node(call: Call, name: str, number: str, directory: str | None, *mor
     if not number.isdecimal():
         raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
     sandbox = _open_sandbox(call, directory)
+    if name in ("start", "wipe") and directories.is_of_caller(sandbox.directory) and os.stat(sandbox.directory).st_uid:
+        raise Refused(
+            f"not done: this would leave root's files in your sandbox, {sandbox.directory}",
+            advice="Run it without sudo.",
+        )
     node = int(number)
     before = sandbox.states()
     getattr(sandbox, name)(node, *more)

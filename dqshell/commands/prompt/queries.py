@@ -28,18 +28,27 @@ def directory() -> Path:
     return Path(directories.data(), "queries")
 
 
-def names(preferences: Preferences) -> list[str]:
-    """The names of all queries, configured or saved."""
-    return sorted({*preferences.queries, *(path.stem for path in directory().glob("*.sql"))})
+def names(preferences: Preferences, quietly: bool = False) -> list[str]:
+    """The names of all queries, configured or saved. Raises InterfaceError, unless `quietly`."""
+    files = []
+    try:
+        files = directories.names(directory())
+    except OSError as error:
+        if not (quietly or isinstance(error, NotADirectoryError)):
+            raise _cannot("read", directory(), error) from None
+    return sorted({*preferences.queries, *(name.removesuffix(".sql") for name in files if name.endswith(".sql"))})
 
 
 def find(name: str, preferences: Preferences) -> str:
     """The SQL of a query. A saved one takes precedence. Raises InterfaceError."""
-    if _NAME.fullmatch(name):
+    path = Path(directories.newest(directory() / f"{name}.sql")) if _NAME.fullmatch(name) else None
+    if path is not None and os.path.exists(path):
         try:
-            return small_files.read(directory() / f"{name}.sql", small_files.QUOTES_SQL).decode("utf-8")
-        except (OSError, UnicodeDecodeError):
-            pass
+            return small_files.read(path, small_files.QUOTES_SQL).decode("utf-8")
+        except OSError as error:
+            raise _cannot("read", path, error) from None
+        except UnicodeDecodeError:
+            raise InterfaceError(f"cannot read {path}: not UTF-8") from None
     if name in preferences.queries:
         return preferences.queries[name]
     known = ", ".join(names(preferences)) or "none yet: .save NAME saves the last statement"
@@ -59,5 +68,9 @@ def save(name: str, sql: str) -> Path:
         with open(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
             file.write(sql.rstrip().rstrip(";") + ";\n")
     except OSError as error:
-        raise InterfaceError(f"cannot write {path}: {reason_of(error)}") from None
+        raise _cannot("write", path, error) from None
     return path
+
+
+def _cannot(action: str, path: Path, error: OSError) -> InterfaceError:
+    return InterfaceError(f"cannot {action} {path}: {reason_of(error)}", advice=directories.how_to_mend(error))

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 
-from ...system import small_files
+from ...system import directories, small_files
 from ...wire.messages import VOTER, ServerInfo
 
 
@@ -21,10 +22,11 @@ class _LineFile:
 
     def read(self) -> list[str]:
         """All lines, the oldest first; none if the file cannot be read."""
-        try:
-            return small_files.read(self._path, 2 * self._most).decode("utf-8", "surrogateescape").splitlines()
-        except OSError:
-            return []
+        lines = []
+        for path in directories.copies(self._path):
+            with suppress(OSError):
+                lines += small_files.read(path, 2 * self._most).decode("utf-8", "surrogateescape").splitlines()
+        return lines
 
     def add(self, line: str) -> None:
         """Add a line, if the file can be written."""

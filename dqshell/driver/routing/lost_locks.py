@@ -12,6 +12,7 @@ from contextlib import suppress
 from time import localtime, strftime, time
 
 from ...errors import Busy
+from ...system import directories
 from ...wire.messages import ServerInfo
 from ..node.advice import how_to_transfer, is_only_voter
 from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
@@ -55,8 +56,7 @@ class LostLocks:
         """A write has succeeded, so the lock is free."""
         _of_this_process.pop((node, database), None)
         if self._directory:
-            with suppress(OSError):
-                os.unlink(self._path(node, database))
+            directories.remove(self._path(node, database))
 
     def explained(
         self, error: Busy, node: str | None, database: str, members: Sequence[ServerInfo], kind: Releases
@@ -67,7 +67,7 @@ class LostLocks:
         lost_at = _of_this_process.get((node, database), 0.0)
         if self._directory:
             with suppress(OSError):
-                lost_at = max(lost_at, os.path.getmtime(self._path(node, database)))
+                lost_at = max(lost_at, os.path.getmtime(directories.newest(self._path(node, database))))
         if time() - lost_at > _LONGEST:
             return None
         clock = strftime("%X", localtime(lost_at))

@@ -8,7 +8,7 @@ from time import localtime, time
 from typing import Any
 
 from ....errors import ConfigurationError, Error, reason_of
-from ....system import small_files, state_file
+from ....system import directories, small_files, state_file
 from ....system.shell_command import shell_command
 from .token import CommitToken
 
@@ -71,18 +71,15 @@ class Journal:
         try:
             state_file.save(self._path(doubt), entry, private=True)
         except Error as error:
-            raise ConfigurationError(error.message) from None
+            raise ConfigurationError(error.message, advice=error.advice) from None
 
     def remove(self, doubt: Doubt) -> None:
         """Delete a settled doubt. Idempotent."""
-        try:
-            os.remove(self._path(doubt))
-        except OSError:
-            pass  # it will be settled again, with the same result
+        directories.remove(self._path(doubt))  # if it stays, it will be settled again, with the same result
 
     def has(self, doubt: Doubt) -> bool:
         """Whether the doubt is still stored, so nobody else has settled it."""
-        return os.path.exists(self._path(doubt))
+        return os.path.exists(directories.newest(self._path(doubt)))
 
     def doubts(self) -> tuple[list[Doubt], list[ConfigurationError]]:
         """All stored doubts, oldest first, and an error for each file that cannot be read.
@@ -90,14 +87,12 @@ class Journal:
         Raises ConfigurationError if the directory cannot be read.
         """
         try:
-            names = os.listdir(self.directory)
-        except FileNotFoundError:
-            return [], []
+            names = directories.names(self.directory)
         except OSError as error:
-            raise ConfigurationError(f"cannot read {self.directory}: {reason_of(error)}") from None
+            raise state_file.unreadable(self.directory, error) from None
         doubts: list[Doubt] = []
         flaws = []
-        for name in sorted(names):
+        for name in names:
             if name.endswith(_SUFFIX):
                 try:
                     doubts += _read(os.path.join(self.directory, name))
@@ -117,6 +112,7 @@ def _read(path: str) -> list[Doubt]:
         return []
     except OSError as error:
         problem, advice = reason_of(error), f"Run `{shell_command('dqshell', 'settle')}` as a user who may read it."
+        advice = directories.how_to_mend(error) or advice
     except state_file.Damaged:
         problem = "it is not a record of a transaction in doubt, or it is damaged"
         advice = (
@@ -124,7 +120,7 @@ def _read(path: str) -> list[Doubt]:
             f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` shows that number as applied, it was. "
             "Remove the file when you know."
         )
-    raise ConfigurationError(f"cannot read {path}: {problem}", advice=advice)
+    raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 
 
 def _parse(entry: Any) -> Doubt:
