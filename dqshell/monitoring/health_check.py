@@ -109,7 +109,7 @@ def check(context: Context, target: Target, request: Request) -> Checked:
 
 def _not_undrained(view: View) -> list[str]:
     """A warning for each node that is back from its maintenance, and that this machine still has on record."""
-    return [
+    return drain_records.warnings() + [
         f"{member.address} was drained on this machine, and is back. If its maintenance is over, run: "
         + shell_command("dqshell", "undrain", member.address)
         for member in drain_records.marked(view.members())

@@ -58,6 +58,8 @@ class Administrator:
                 )
         if is_first:
             self.policy.report_unknown_names(self.view, self.listener)
+            for warning in drain_records.warnings():
+                self.listener.notice(warning)
         return self.view
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
@@ -77,7 +79,9 @@ class Administrator:
         marker = seen.drain_marker or DrainMarker(DRAINED_WEIGHT)
         # With sudo, several people share one state directory.
         is_ours = not marker.is_rolling and marker.user in ("", this_user())
-        return member.changed(marker=marker, drained_here=is_ours and drain_records.find(member, members) is not None)
+        return member.changed(
+            marker=marker, drained_here=is_ours and drain_records.readable(member, members) is not None
+        )
 
     def marker_of(self, node: Member) -> DrainMarker | None:
         """The drain marker that a node has now; None if it has none, or does not answer."""
