@@ -115,8 +115,8 @@ class RunState:
             raise _cannot_keep(error) from None
 
     def forget(self) -> None:
+        directories.remove(self.path)
         with suppress(OSError):
-            self.path.unlink()
             sync_directory(str(self.path.parent))
 
 
@@ -127,13 +127,14 @@ def new(members: Sequence[Member], named: Sequence[str]) -> RunState:
 
 def load(members: Sequence[Member]) -> RunState | None:
     """The state that an earlier run has left for this cluster. Raises Refused if it cannot be read."""
+    _check_access()
     path = _folder(members) / _FILE
-    if not os.path.lexists(path):
+    if not os.path.lexists(directories.newest(path)):
         return None
     state = _read(path)
     if state is None:
         try:
-            os.close(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+            os.close(os.open(directories.newest(path), os.O_RDONLY | os.O_NONBLOCK))
         except OSError as error:  # then --start-over would throw a sound state away
             raise Refused(f"not done: cannot read {path}: {reason_of(error)}") from None
         raise Refused(
@@ -160,7 +161,7 @@ def only_run(members: Sequence[Member]) -> Iterator[None]:
             # On a file system without locks, the drain markers still keep two runs apart.
             is_ours = stack.enter_context(state_file.locked(folder))
         except OSError as error:
-            raise _cannot_keep(cannot("write", str(folder), error)) from None
+            raise _cannot_keep(cannot("write", str(folder), error), directories.how_to_mend(error)) from None
         if not is_ours:
             message = "not done: another rolling restart of this cluster is running on this machine"
             raise Refused(message, advice="Wait until it has ended.")
@@ -176,8 +177,23 @@ def is_running(members: Sequence[Member]) -> bool:
         return False
 
 
-def _cannot_keep(error: Error) -> ConfigurationError:
-    return ConfigurationError(f"{error}; a rolling restart needs this to resume after an interruption")
+def _cannot_keep(error: Error, advice: str | None = None) -> ConfigurationError:
+    message = f"{error}; a rolling restart needs this to resume after an interruption"
+    return ConfigurationError(message, advice=advice or error.advice)
+
+
+def _check_access() -> None:
+    """Raise Refused if we may not read the state of some run. It may be this cluster's, with other members."""
+    base = Path(directories.state(), "rolling")
+    try:
+        for name in directories.names(base):
+            with suppress(FileNotFoundError, NotADirectoryError):
+                os.close(os.open(base / name / _FILE, os.O_RDONLY | os.O_NONBLOCK))
+    except PermissionError as error:
+        problem = state_file.unreadable(base, error)
+        raise Refused(f"not done: {problem}", advice=problem.advice) from None
+    except OSError:
+        pass  # it is reported if it is about this cluster's state
 
 
 def _addresses(members: Sequence[Member]) -> dict[int, str]:
@@ -187,10 +203,11 @@ def _addresses(members: Sequence[Member]) -> dict[int, str]:
 def _folder(members: Sequence[Member]) -> Path:
     """That of an unfinished run, even if members were added or removed since; otherwise one for these members."""
     base = Path(directories.state(), "rolling")
-    for path in sorted(base.glob(f"*/{_FILE}")):
-        state = _read(path)
-        if state is not None and is_same_cluster(state.members, members):
-            return path.parent
+    with suppress(OSError):
+        for name in directories.names(base):
+            state = _read(base / name / _FILE)
+            if state is not None and is_same_cluster(state.members, members):
+                return base / name
     return base / digest(_addresses(members))
 
 
