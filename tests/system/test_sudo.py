@@ -1,0 +1,189 @@
+"""After `sudo -E`, root leaves nothing in the caller's home, and still finds what is there."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from dqshell.cluster.maintenance.rolling import state as rolling
+from dqshell.cluster.planning import drain_records
+from dqshell.cluster.status.quorum import Member
+from dqshell.commands.framework.journal_location import journal
+from dqshell.commands.prompt import queries
+from dqshell.config import sandbox
+from dqshell.config.settings import Preferences
+from dqshell.driver import VOTER
+from dqshell.driver.sessions.exactly_once.journal import Doubt
+from dqshell.driver.sessions.exactly_once.token import CommitToken
+from dqshell.errors import Error, Refused
+from dqshell.repl.history import open_history
+from dqshell.system import directories
+from tests.cli.program import within
+from tests.config.machines import as_another_user, public, write
+from tests.conftest import STEADY_LATENCY_MS
+from tests.facts import Facts
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+
+USER = 65534
+MEMBERS = [Member(id, f"n{id}.invalid:1", VOTER) for id in (1, 2, 3)]
+DOUBT = Doubt(CommitToken("ab", 1), "COMMIT", "shop", [], [])
+
+
+@pytest.fixture
+def home(monkeypatch, tmp_path):
+    """The caller's home. That of root is `tmp_path`."""
+    with public() as home:
+        os.chown(home, USER, USER)
+        monkeypatch.setenv("HOME", str(home))
+        monkeypatch.setenv("SUDO_UID", str(USER))
+        monkeypatch.delenv("XDG_STATE_HOME")
+        monkeypatch.delenv("XDG_DATA_HOME", raising=False)
+        monkeypatch.setattr(directories, "_home_of_root", lambda: str(tmp_path))
+        yield home
+
+
+@contextmanager
+def as_earlier_versions():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.delenv("SUDO_UID")
+        yield
+
+
+def store():
+    drain_records.new(MEMBERS[0], MEMBERS).save()
+    rolling.new(MEMBERS, []).save()
+    journal().add(DOUBT)
+    queries.save("one", "SELECT 1")
+    open_history(pytest.fail, lambda: True).store_string("SELECT 2")
+
+
+def files(home):
+    return {path: path.read_bytes() for path in home.rglob("*") if path.is_file()}
+
+
+def follow(advice):
+    words = shlex.split(advice.partition("run: ")[2].splitlines()[0].removeprefix("sudo "))
+    assert words[-1].startswith(os.environ["HOME"])
+    subprocess.run(words, check=True)
+
+
+@pytest.mark.parametrize("variables", [(), ("XDG_STATE_HOME", "XDG_DATA_HOME")])
+def test_root_stores_nothing_in_the_callers_home(home, cluster, database, monkeypatch, variables):
+    for name in variables:
+        monkeypatch.setenv(name, str(home / name))
+    store()
+    assert within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)").code == 0
+    assert not list(home.iterdir())
+    assert not sandbox.default_directory().startswith(str(home))
+
+
+def test_a_directory_that_is_not_the_callers_is_used(home, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    assert directories.state() == f"{tmp_path}/dqshell"
+
+
+def test_what_was_stored_there_is_found_until_it_is_settled(home):
+    with as_earlier_versions():
+        store()
+    before = files(home)
+    assert queries.find("one", Preferences({})) == "SELECT 1;\n"
+    assert list(open_history(pytest.fail, lambda: True).load_history_strings()) == ["SELECT 2"]
+    assert journal().has(journal().doubts()[0][0])
+    run = rolling.load(MEMBERS[:2])
+    run.restarted.append(MEMBERS[0].address)
+    run.save()
+    assert rolling.load(MEMBERS).restarted == run.restarted
+    assert files(home) == before
+
+    run.forget()
+    journal().remove(DOUBT)
+    drain_records.find(MEMBERS[0], MEMBERS).forget()
+    assert {path.name for path in files(home)} == {"history", "one.sql"}
+    assert rolling.load(MEMBERS) is None
+
+
+def test_root_does_not_join_the_callers_rolling_restart(home, monkeypatch):
+    monkeypatch.delenv("SUDO_UID")
+    with rolling.only_run(MEMBERS):
+        monkeypatch.setenv("SUDO_UID", str(USER))
+        assert rolling.is_running(MEMBERS)
+        with pytest.raises(Refused), rolling.only_run(MEMBERS):
+            pass
+
+
+@pytest.mark.slow
+def test_an_earlier_drain_is_reversed(home, fresh_cluster):
+    first, second, _ = fresh_cluster(latency_ms=STEADY_LATENCY_MS).addresses
+    assert within("-s", first, "weight", second, "7").code == 0
+    with as_earlier_versions():
+        assert within("-s", first, "drain", "--yes", "--no-proof", second).code == 0
+    assert within("-s", first, "undrain", "--yes", second).code == 0
+    assert json.loads(within("-s", first, "describe", second, "-f", "json").stdout)["Weight"] == 7
+    assert not list(home.rglob("*.json"))
+
+
+def test_the_callers_links_lead_root_to_change_nothing(home, tmp_path):
+    elsewhere = tmp_path / "elsewhere"
+    write(elsewhere, "ab-1.json")
+    state = home / ".local/state/dqshell"
+    state.mkdir(parents=True)
+    (state / "doubts").symlink_to(elsewhere)
+    (state / "history").symlink_to(elsewhere / "ab-1.json")
+    store()
+    journal().remove(DOUBT)
+    assert files(elsewhere) == {elsewhere / "ab-1.json": b"x"}
+
+
+@pytest.mark.parametrize("is_roots", [True, False])
+@pytest.mark.parametrize(
+    ("denied", "read"),
+    [
+        ("state/dqshell", lambda: drain_records.find(MEMBERS[0], MEMBERS)),
+        ("state/dqshell/drained/*", lambda: drain_records.find(MEMBERS[0], MEMBERS)),
+        ("state/dqshell/rolling/*", lambda: rolling.load(MEMBERS)),
+        ("state/dqshell/doubts", lambda: journal().doubts()[0]),
+        ("share/dqshell/queries", lambda: queries.find("one", Preferences({}))),
+        ("share/dqshell/queries/*", lambda: queries.find("one", Preferences({}))),
+    ],
+)
+def test_what_cannot_be_read_is_reported_with_a_command_that_helps(home, denied, read, is_roots):
+    with as_earlier_versions():
+        store()
+    if not is_roots:
+        subprocess.run(["chown", "-R", str(USER), home], check=True)
+    next(home.glob(f".local/{denied}")).chmod(0o700 if is_roots else 0)
+    with as_another_user(), pytest.raises(Error, match="cannot read") as raised:
+        read()
+    follow(raised.value.advice)
+    with as_another_user():
+        assert read()
+        store()
+
+
+@pytest.mark.parametrize("words", [["health"], ["transfer", "--dry-run"], ["doctor"]])
+def test_commands_that_can_go_on_name_the_remedy(home, cluster, monkeypatch, words):
+    with as_earlier_versions():
+        assert within("-s", cluster.addresses[0], *words).code == 0
+        assert Path(directories.state()).owner() == "root"
+    monkeypatch.setattr(directories, "cache", directories.state)  # and not a folder in /dev/shm
+    with as_another_user():
+        done = within("-s", cluster.addresses[0], *words)
+    assert done.code == (6 if words == ["doctor"] else 0)
+    follow(done.stdout + done.stderr)
+    with as_another_user():
+        assert drain_records.warnings() == []
+
+
+def test_root_takes_commands_from_the_callers_file_only_if_it_is_named(home):
+    write(home, ".config/dqshell/config.toml", "[shell]\nstartup = '.timer on'\npager = 'more'\nkeys = 'vi'\n")
+    preferences = Preferences({"HOME": str(home)})
+    assert (preferences.startup(""), preferences["pager"], preferences["keys"]) == ([], None, "vi")
+    assert preferences.notices == [Facts("ignored", "DQSHELL_CONFIG")]
+    assert Preferences({"DQSHELL_CONFIG": f"{home}/.config/dqshell/config.toml"})["pager"] == "more"
