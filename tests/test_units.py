@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -11,7 +12,7 @@ import pytest
 from tests.addresses import NOBODY
 from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import within
-from tests.config.machines import MICROK8S
+from tests.config.machines import MICROK8S, write
 from tests.on_path import with_dqshell
 from tests.units import UNITS, commands
 
@@ -74,4 +75,54 @@ def test_the_metrics_service_reports_a_dead_cluster_and_fails_only_without_metri
     assert 'dqlite_has_leader{cluster="my-app"} 0\n' in written
     config.write_text("")
     assert not succeeds(lines, variables)
-    assert (metrics / "my-app-dqlite.prom").read_text() == written
+    os.utime(metrics / "my-app-dqlite.prom", (1, 1))
+    assert succeeds(lines[-1:], {**variables, "SERVICE_RESULT": "exit-code"})
+    assert [(file.read_text(), file.stat().st_mtime) for file in metrics.iterdir()] == [("", 1)]
+
+
+def test_an_archive_that_was_never_made_has_metrics_that_grow_old(tmp_path: Path) -> None:
+    variables = with_dqshell(tmp_path, SERVICE_RESULT="exit-code")
+    lines = commands(UNITS / "dqshell-archive@.service", "prod", TO=f"{tmp_path}/to", METRICS=str(tmp_path))
+    file = tmp_path / "prod-archive-dqlite.prom"
+    assert succeeds(lines[-1:], variables)
+    assert f'dqlite_archive_last_run_timestamp_seconds{{archive="{tmp_path}/to"}} 0\n' in file.read_text()
+    os.utime(file, (1, 1))
+    assert succeeds(lines[-1:], variables)
+    assert file.stat().st_mtime == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "system", "starts"),
+    [
+        ("unknown", "starting", False),
+        ("keyless", "starting", False),
+        ("down", "running", True),
+        ("elsewhere", "running", False),
+        ("elsewhere", "starting", True),
+    ],
+)
+def test_the_handover_starts_only_if_it_may_work(tmp_path, cluster, name, system, starts) -> None:
+    config = tmp_path / "config.toml"
+    config.write_text(
+        f"[clusters.down]\nservers = '{NOBODY}'\n"
+        f"[clusters.keyless]\nservers = '{NOBODY}'\ncert = 'gone'\nkey = 'gone'\n"
+        f"[clusters.elsewhere]\nservers = {cluster.addresses}\nread_only = true\n"
+    )
+    variables = with_dqshell(tmp_path, DQSHELL_CONFIG=str(config))
+    (tmp_path / "bin/systemctl").write_text(f"#!/bin/sh\necho {system}\n")
+    (tmp_path / "bin/systemctl").chmod(0o755)
+    start, _ = commands(UNITS / "dqshell-handover@.service", name, NODE="no-member")
+    assert succeeds([start], variables) is starts
+
+
+def test_removing_the_package_ends_its_metrics_and_no_others(tmp_path: Path) -> None:
+    ours = ["var/lib/prometheus/node-exporter/a-dqlite.prom", "my metrics/b-archive-dqlite.prom"]
+    for path in ours:
+        write(tmp_path, path, "# TYPE dqlite_healthy gauge\ndqlite_healthy 1\n")
+    write(tmp_path, "my metrics/other-dqlite.prom", "other 1\n")
+    override = '[Service]\nEnvironment=KEEP=1d "METRICS=/my metrics"\n'
+    write(tmp_path, "etc/systemd/system/dqshell-archive@b.service.d/override.conf", override)
+    postrm, variables = str(UNITS.parent / "debian/postrm"), {"PATH": os.defpath, "DPKG_ROOT": str(tmp_path)}
+    for action, lines in ("upgrade", [1, 2, 2]), ("remove", [0, 0, 1]), ("purge", [1]):
+        assert succeeds([["sh", postrm, action]], variables)
+        assert sorted(file.read_text().count("\n") for file in tmp_path.rglob("*.prom")) == lines

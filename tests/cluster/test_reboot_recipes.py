@@ -74,7 +74,8 @@ def test_the_unit_hands_over_only_on_the_machine_that_leads(microk8s):
     cluster, (first, second, _) = microk8s
     [enable] = recipes("Hand over at shutdown")
     unit, instance = re.fullmatch(r"systemctl enable --now (.+@)(.+)\.service\n", first.run(enable).stdout).groups()
-    [at_shutdown] = map(shlex.join, commands(UNITS / f"{unit}.service", instance))
+    at_start, at_shutdown = map(shlex.join, commands(UNITS / f"{unit}.service", instance))
+    assert first.run(at_start).returncode == 0
     assert second.run(at_shutdown).returncode == 0
     assert leader_by(cluster, 1) == cluster.addresses[0]
     assert first.run(at_shutdown).returncode == 0
