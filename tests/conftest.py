@@ -16,7 +16,7 @@ import signal
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import cache, wraps
 from itertools import count
 from pathlib import Path
@@ -30,6 +30,7 @@ from dqshell.errors import Error
 from tests import sampling, summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
+from tests.isolation import is_isolated
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -153,6 +154,22 @@ def free_port() -> Iterator[int]:
     """The first of ten consecutive ports that are this test's alone."""
     with reserved_ports() as port:
         yield port
+
+
+@pytest.fixture
+def no_route_out() -> Iterator[None]:
+    """Run the test in a network namespace with nothing but loopback. The shared clusters are out of its reach."""
+    from tests.partitions.switch import Namespace
+
+    with ExitStack() as stack:
+        if not is_isolated():
+            try:
+                namespace = stack.enter_context(closing(Namespace()))
+                namespace.run("ip", "link", "set", "lo", "up", lines=[])
+            except OSError:
+                pytest.skip("network namespaces need root and iproute2")
+            stack.enter_context(namespace.entered())
+        yield
 
 
 @pytest.fixture(scope="session")

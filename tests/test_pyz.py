@@ -66,6 +66,7 @@ def test_it_runs_with_each_python(python: str, archive: Path, cluster: Sandbox, 
     assert "2 |" in run(python, archive, "-s", cluster.addresses[0], "-f", "github", "demo", "SELECT 1 + 1")
 
 
+@pytest.mark.usefixtures("no_route_out")
 def test_it_recovers_a_cluster(python: str, archive: Path, tmp_path: Path) -> None:
     """As on a machine in trouble, which has neither internet nor pip."""
     home = tmp_path / "data"

@@ -15,6 +15,7 @@ import pytest
 
 from dqshell.cli.main import run
 from dqshell.system.environment import Environment
+from tests import isolation
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:
@@ -51,7 +52,8 @@ def surroundings(**variables: str) -> dict[str, str]:
 
 def command(*arguments: str, options: Iterable[str] = ()) -> list[str]:
     """The words that run dqshell; `options` go to the interpreter."""
-    return [sys.executable, *options, "-m", "dqshell", *arguments]
+    module = isolation.__name__ if isolation.needs_check(arguments) else "dqshell"
+    return [sys.executable, *options, "-m", module, *arguments]
 
 
 class Finished:
@@ -63,6 +65,7 @@ class Finished:
         self.stderr = stderr.decode("utf-8", "surrogateescape")
         self.code = code
         assert "Traceback" not in self.stderr, self.stderr
+        assert isolation.COMPLAINT not in self.stderr, self.stderr
         assert "a bug in dqshell" not in self.stderr, self.stderr
 
     @property
@@ -95,6 +98,8 @@ def within(*arguments: str, stdin: bytes | str = b"", **variables: str) -> Finis
     with pytest.MonkeyPatch.context() as patch:
         for name in variables.keys() & {"XDG_STATE_HOME", "XDG_DATA_HOME"}:  # read from the process (directories.py)
             patch.setenv(name, variables[name])
+        if isolation.needs_check(arguments):
+            patch.setattr("socket.getaddrinfo", isolation.only_loopback(stderr.write))
         code = run(arguments, Environment(BytesIO(_bytes(stdin)), stdout, stderr, variables))
     return Finished(_bytes(stdout.getvalue()), _bytes(stderr.getvalue()), int(code))
 

@@ -114,6 +114,7 @@ def test_damage_ends_the_list_with_a_warning(home: str, tmp_path: Path) -> None:
     assert "delete books 2" in done.stdout
 
 
+@pytest.mark.usefixtures("no_route_out")
 def test_a_transaction_is_added_to_a_stopped_nodes_log(home: str) -> None:
     def write(*words: str) -> int:
         return within("--directory", home, "library", "CREATE TABLE more(a); INSERT INTO more VALUES (7)", *words).code

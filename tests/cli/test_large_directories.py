@@ -44,6 +44,7 @@ def writes_much(pid: int) -> bool:
         ("recover node --keep 1", signal.SIGINT, 130),
     ],
 )
+@pytest.mark.usefixtures("no_route_out")
 def test_a_signal_ends_it_at_once(large: Path, words: str, number: signal.Signals, code: int) -> None:
     scratch = large.parent / "scratch"
     scratch.mkdir()

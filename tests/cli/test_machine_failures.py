@@ -83,6 +83,7 @@ def text_without_damage(done: Finished) -> str:
 
 @pytest.mark.parametrize("free_pages", [0, 3, 64])
 @pytest.mark.parametrize("reader", READERS)
+@pytest.mark.usefixtures("no_route_out")
 def test_a_full_disk_under_the_temporary_files(
     data: dict[str, Path], disk: Path, reader: str, free_pages: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -94,6 +95,7 @@ def test_a_full_disk_under_the_temporary_files(
 
 
 @pytest.mark.parametrize("reader", READERS)
+@pytest.mark.usefixtures("no_route_out")
 def test_a_limit_for_the_size_of_files(data: dict[str, Path], reader: str) -> None:
     with limited(resource.RLIMIT_FSIZE, 1_000_000):
         done = within(*reader.format(**data).split())
@@ -102,6 +104,7 @@ def test_a_limit_for_the_size_of_files(data: dict[str, Path], reader: str) -> No
 
 @pytest.mark.sampled(2)
 @pytest.mark.parametrize("reader", READERS)
+@pytest.mark.usefixtures("no_route_out")
 def test_a_limit_for_open_files(data: dict[str, Path], reader: str) -> None:
     words = reader.format(**data).split()
     assert within(*words).code == 0  # now all modules are imported

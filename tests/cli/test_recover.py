@@ -186,6 +186,7 @@ def test_a_node_keeps_its_data_under_a_new_address_and_gets_the_old_one_back(fre
         (["EMPTY", "--keep", "1"], 1, "contains no dqlite data"),
     ],
 )
+@pytest.mark.usefixtures("no_route_out")
 def test_mistakes(words: list[str], code: int, says: str, single_home: str, tmp_path: Path) -> None:
     done = within("recover", *(word.replace("DIR", single_home).replace("EMPTY", str(tmp_path)) for word in words))
     assert done.code == code, done
@@ -205,6 +206,7 @@ def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
     return str(home)
 
 
+@pytest.mark.usefixtures("no_route_out")
 def test_an_undo_that_fails_after_the_exchange_says_so_and_restores_the_files_of_the_product(
     single_home: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -19,6 +18,7 @@ from itertools import takewhile
 from pathlib import Path
 from xml.etree import ElementTree
 
+from tests.isolation import is_isolated
 from tests.summary import note
 
 from .differences import DIFFERENCES, RELEASES, UNRELIABLE
@@ -35,10 +35,10 @@ def main(arguments: list[str]) -> int:
     named = list(takewhile(lambda word: not word.startswith("-"), arguments))
     options = arguments[len(named) :]
     releases = [find_release(name) for name in named or RELEASES]
-    if releases != [RELEASES[0]] and [name for _, name in socket.if_nameindex()] != ["lo"]:
+    if not is_isolated():
         sys.exit(
-            "The tests of older releases connect to addresses of others, so they need a network namespace with only "
-            "loopback, which could not be made. Run this as root, or check only the newest: ./dev released newest"
+            "Nothing was checked. The tests of releases name addresses of others, to which `recover` would connect. So "
+            "they need a network namespace with only loopback, which could not be made. Run ./dev released as root."
         )
     problems = []
     for release in releases:

@@ -89,6 +89,14 @@ def test_without_the_history_nothing_is_checked(tmp_path: Path, monkeypatch: pyt
         check.main(["newest"])
 
 
+def test_without_a_network_namespace_no_test_of_a_release_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("socket.if_nameindex", lambda: [(1, "lo"), (2, "eth0")])
+    monkeypatch.setattr(check, "find_release", lambda _: RELEASES[0])
+    monkeypatch.setattr(check, "find_differences", pytest.fail)
+    with pytest.raises(SystemExit, match="network namespace"):
+        check.main(["newest"])
+
+
 def test_only_files_that_are_still_the_same_are_left_to_todays_suite(tmp_path: Path) -> None:
     release = {"same": "a", "changed": "a", "deleted": "a", "readme": "a"}
     today = {"same": "a", "changed": "b", "readme": "a"}

@@ -78,6 +78,7 @@ def test_directories_are_compared_with_the_newest(tmp_path: Path) -> None:
     assert inspected(deposed, newest, behind) == (1, Facts(f"newest: {newest}", f"newest without damage: {deposed}"))
 
 
+@pytest.mark.usefixtures("no_route_out")
 def test_health_says_how_to_move_a_node_whose_address_is_gone(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(causes, "is_of_this_machine", lambda _: False)
     address = THREE.members[1].address

@@ -19,6 +19,8 @@ from tests.config.machines import LXD
 from tests.datadir.test_recovery import listed, lxd_member
 from tests.facts import Facts
 
+pytestmark = pytest.mark.usefixtures("no_route_out")
+
 CHANGES = ("os.rename", "os.remove", "os.mkdir", "shutil.copyfile", "ctypes.dlsym", "sqlite3.connect")
 RECOVER = ("recover", "--keep", "1", "--yes")
 UNDO = ("recover", "--undo", "--yes")

@@ -17,6 +17,8 @@ from tests.cli.program import within
 from tests.facts import Facts
 from tests.storage.build import Home, command, first_page, flip, page, segment, snapshot_data
 
+pytestmark = pytest.mark.usefixtures("no_route_out")
+
 HERE, THERE = "n1.invalid:9", "n2.invalid:9"
 MEMBERS = Configuration((StoredMember(1, HERE, 0), StoredMember(2, THERE, 1)), 1)
 LAST = f"{9:016}-{12:016}"

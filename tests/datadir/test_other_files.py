@@ -16,6 +16,8 @@ from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 from tests.storage.build import Database, Home, flip
 
+pytestmark = pytest.mark.usefixtures("no_route_out")
+
 HERE, THERE = "n1.invalid:9", "n2.invalid:9"
 INFO = f"Address: {HERE}\nID: 7\nRole: 0\n"
 CLUSTER = f"- Address: {HERE}\n  ID: 7\n  Role: 0\n"

@@ -18,6 +18,8 @@ from tests.storage.build import Home
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.usefixtures("no_route_out")
+
 # Nobody listens at these: they are for documentation.
 MEMBERS = Configuration(
     (StoredMember(1, "n1.invalid:9", 0), StoredMember(2, "n2.invalid:9", 0), StoredMember(3, "n3.invalid:9", 0)), 1

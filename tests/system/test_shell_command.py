@@ -97,6 +97,7 @@ def suggested(output: str, begin: str) -> str:
     return str(command)
 
 
+@pytest.mark.usefixtures("no_route_out")
 def test_hostile_directories_and_addresses(home: Home, tmp_path: Path) -> None:
     done = within("recover", str(home), "--keep", "1,2", "--yes")
     assert "n2.invalid:9;$(touch gotcha)" in words_of(
