@@ -32,6 +32,10 @@ class NotAccepted(OSError):
     """The cause of an error if a connection was neither accepted nor refused in time."""
 
 
+class NotConnected(OSError):
+    """The cause of an error if connecting has failed in another way. `errno` is set if the system has told why."""
+
+
 @dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text
 class Tls:
     """The client's certificate (`cert` and `key`), and which servers to trust (`ca` or `pin`). All are optional.
@@ -110,7 +114,7 @@ def connect(address: str, deadline: float) -> socket.socket:
     else:
         candidates = _resolve(address, deadline)
     reason = "no address"
-    cause = None
+    cause: OSError | None = None
     for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
         try:
             sock = _connect_socket(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
@@ -119,6 +123,7 @@ def connect(address: str, deadline: float) -> socket.socket:
             cause = NotAccepted()
         except OSError as error:
             reason = reason_of(error)
+            cause = cause or NotConnected(error.errno, reason)
         else:
             _log.debug("connected to %s", address)
             return sock
@@ -145,7 +150,7 @@ def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:
         answer.ask(look_up, 0)
         resolved = answer.take(deadline - monotonic()) or "timed out"
     if isinstance(resolved, str):
-        raise NodeUnreachable(f"cannot resolve the host name {host!r}: {resolved}", node=address)
+        raise NodeUnreachable(f"cannot resolve the host name {host!r}: {resolved}", node=address) from NotConnected()
     return resolved
 
 

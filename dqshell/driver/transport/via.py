@@ -14,7 +14,7 @@ from itertools import count
 from ...errors import ConfigurationError, NodeUnreachable
 from ...system.log import Logger
 from ...system.shell_command import shell_command
-from .dial import Dial, check_address, connect, split_address
+from .dial import Dial, NotConnected, check_address, connect, split_address
 from .stream import Stream
 
 _log = Logger(__name__)
@@ -66,7 +66,7 @@ class Via:
             return connect(address, deadline)
         except NodeUnreachable as error:
             advice = "Check that the tunnel is running."
-            raise NodeUnreachable(f"{error.message} (via {address})", node=member, advice=advice) from None
+            raise NodeUnreachable(f"{error.message} (via {address})", node=member, advice=advice) from NotConnected()
 
     def dial(self, member: str, deadline: float) -> Stream:
         """Reach a member by plain TCP."""
