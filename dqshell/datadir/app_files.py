@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ..driver import SPARE
+from ..driver.routing.last_resort import how_to_recover
 from ..errors import reason_of
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding, is_about_this_process
@@ -63,8 +65,7 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
         finding = Finding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
         means = "Without them, a program made with go-dqlite starts under another ID."
-        recover = shell_command("dqshell", "recover", "DIR")
-        yield Diagnosis(finding, means, f"Put them back. `{recover}` writes them, too.")
+        yield Diagnosis(finding, means, "Put them back. If the cluster needs a recovery anyway, that writes them, too.")
 
 
 def check_app_files(directory: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
@@ -112,16 +113,28 @@ def _check_info(node: _Node, directory: DataDirectory, member: StoredMember | No
         yield Diagnosis(finding, means, *_info_remedy(member))
     elif listed and listed.address != node.address:
         problem = f"it has the address {node.address}, but the log has {listed.address}"
-        everyone = ",".join(stored.address for stored in directory.members)
-        move = shell_command(
-            "dqshell", "recover", shown, "--keep", everyone, "--move", f"{listed.address}={node.address}"
-        )
-        advice = (
-            f"Write {listed.address} into it again. If the node has really moved, and no recovery has recorded that on "
-            "another node, stop all nodes, and run:"
-        )
+        finding = Finding(INFO, "contradiction", problem)
         means = "The program and the other nodes look for the node at the address in the log."
-        yield Diagnosis(Finding(INFO, "contradiction", problem), means, advice, [move])
+        advice = f"Write {listed.address} into it again, unless the node has really moved."
+        if len(directory.members) == 1:
+            words = ["recover", shown, "--keep", listed.address, "--move", f"{listed.address}={node.address}"]
+            advice += " If it has, stop it, and run on this machine:"
+            yield Diagnosis(finding, means, advice, [shell_command("dqshell", *words)])
+        else:
+            advice += (
+                " If a recovery on another machine has recorded the move, just start it. If the others have a leader, "
+                f"remove the node, and add it again. Otherwise, {how_to_move(directory.members)}."
+            )
+            yield Diagnosis(finding, means, advice)
+
+
+def how_to_move(members: Sequence[StoredMember], options: Sequence[str] = ()) -> str:
+    """The advice for several members, of which any may have a new address, without a capital and a full stop."""
+    addresses = sorted(member.address for member in members)
+    spares = [member.address for member in members if member.role == SPARE]
+    moves = [word for number, old in enumerate(addresses, 1) for word in ("--move", f"{old}=NEW_ADDRESS{number}")]
+    recover = how_to_recover(addresses, spares, [*moves, *options])
+    return f"{recover}. For a member that has not moved, fill in its old address"
 
 
 def _info_remedy(member: StoredMember | None) -> tuple[str, list[str]]:

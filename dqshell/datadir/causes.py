@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import errno
 import os
-import socket
 from collections.abc import Callable, Iterator
 from time import gmtime, strftime
 
 from ..cluster.status.node import View
 from ..products import Product
+from ..storage.damage import DELETED
 from ..storage.names import METADATA
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted
-from .data_owner import CLUSTER, INFO, owner_of, product_of, why_running
+from .app_files import how_to_move
+from .data_owner import CLUSTER, INFO, is_of_this_machine, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
 
@@ -109,8 +109,8 @@ def _refill_advice(inspection: Inspection, product: Product, view: View, address
         steps.insert(0, service.stop)
     commands = " && ".join(step for step in steps if step)
     if service.start:
-        return f"Run: {commands}"
-    return f"Keep it stopped, and start it after this. Run: {commands}"
+        return f"Do that on this machine. Run: {commands}"
+    return f"Keep it stopped, and start it after these commands on this machine. Run: {commands}"
 
 
 def _address_faults(inspection: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
@@ -129,15 +129,20 @@ def _move_advice(inspection: Inspection, product: Product, view: View, address: 
         remove = product.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or product.dqshell("remove", address)
         return f"Or let it join again without its data, after this on another member: {remove}"
+    first = "Or, if most voters have kept their addresses, start those, and run this check again."
     objection, instead = product.move_objection(())
     if objection:
-        return f"Or stop all members, and give it the new one. {instead}"
-    members = ",".join(member.address for member in inspection.directory.members)
-    words = ["recover", inspection.place.shown, "--keep", members, "--move", f"{address}=NEW_ADDRESS"]
-    if product.recovery_objection():
-        words.append("--force")
-    command = product.recover_command(inspection.place.path) or product.dqshell(*words)
-    return f"Or stop all members, and run: {command}"
+        return f"{first} Otherwise, stop all members. {instead}"
+    if command := product.recover_command(inspection.place.path):
+        return f"{first} Otherwise, stop all members, and run this only on the one with the newest data: {command}"
+    members = inspection.directory.members
+    force = ["--force"] if product.recovery_objection() else []
+    if not members:
+        return "Or run this check on the machine of a voter, because this node has no data."
+    if len(members) == 1:
+        words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS", *force]
+        return f"Or stop it, and on this machine run: {product.dqshell(*words)}"
+    return f"{first} Otherwise, {how_to_move(members, force)}."
 
 
 def _process_advice(inspection: Inspection, product: Product, address: str) -> str:
@@ -150,23 +155,14 @@ def _process_advice(inspection: Inspection, product: Product, address: str) -> s
         return (
             f"may be unable to use its port: {taken}. To see which program has it, run: {shell_command('ss', '-ltnp')}"
         )
+    # These are only notes if libdqlite on this machine is not affected. But the node's program may bring its own.
+    for note in inspection.notes:
+        if note.finding.kind in ("format", DELETED):
+            file = os.path.join(inspection.place.shown, note.finding.file)
+            return f"is stopped, and may not start because of {file}: {note.finding.what}. {note.means} {note.advice}"
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
 
 
 def _ending_with(command: str) -> str:
     """The end of a sentence that tells what to do: the product's command for it, if it has one."""
     return f": {command}" if command else "."
-
-
-def is_of_this_machine(address: str) -> bool:
-    """Whether this machine has the IP address in `address`; True for anything else. Nothing is sent."""
-    host = address.rpartition(":")[0].strip("[]")
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    try:
-        socket.inet_pton(family, host)  # fails for a name
-        # The system lets a socket bind only to an address of this machine.
-        with socket.socket(family) as probe:
-            probe.bind((host, 0))
-    except OSError as error:
-        return error.errno != errno.EADDRNOTAVAIL
-    return True

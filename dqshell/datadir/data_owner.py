@@ -190,3 +190,17 @@ def _is_taken(address: str) -> bool:
     except OSError as error:
         return error.errno == errno.EADDRINUSE
     return False
+
+
+def is_of_this_machine(address: str) -> bool:
+    """Whether this machine has the IP address in `address`; True for anything else. Nothing is sent."""
+    host = address.rpartition(":")[0].strip("[]")
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        socket.inet_pton(family, host)  # fails for a name
+        # The system lets a socket bind only to an address of this machine.
+        with socket.socket(family) as probe:
+            probe.bind((host, 0))
+    except OSError as error:
+        return error.errno != errno.EADDRNOTAVAIL
+    return True

@@ -97,7 +97,13 @@ class Diagnostician:
 
     def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory."""
+        condition = ""
         if self._directory.has_all_pages and self._directory.members:
+            if len(self._directory.members) > 1:  # the machines of the others may print the same
+                condition = (
+                    " If other nodes still have data, recover only once, on one machine: add copies of their "
+                    "directories, and their addresses, to the command below."
+                )
             goal = "continue with all that can be read"
             address = self._member.address if self._member else "ADDRESS"
             command = shell_command("dqshell", "recover", self._shown, "--keep", address)
@@ -105,12 +111,15 @@ class Diagnostician:
             goal = "save what can be read"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
         if self._is_needed:
-            remedy = f"Do not start this node, and keep its data: there is no majority without it. To {goal}:"
+            remedy = (
+                f"Do not start this node, and keep its data: there is no majority without it.{condition} To {goal}:"
+            )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
                 "Do not start this node. If the others have a leader, remove it from the cluster, delete its data, and "
-                f"add it as a new one{release}. If not, run this to {goal}:"
+                f"add it as a new one{release}. If they are stopped, start them first. The rest applies only if they "
+                f"cannot get a leader.{condition} To {goal}:"
             )
         return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
 

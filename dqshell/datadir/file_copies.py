@@ -32,7 +32,7 @@ def copy_all(old: str, new: str) -> None:
     mode = os.lstat(old).st_mode
     if stat.S_ISLNK(mode):
         os.symlink(os.readlink(old), new)
-        _copy_owner(new, old)
+        copy_owner(new, old)
     elif stat.S_ISDIR(mode):
         os.mkdir(new)
         for name in os.listdir(old):
@@ -74,11 +74,11 @@ def write_new(path: str, content: bytes, model: str | None) -> None:
 
 def copy_access(path: str, model: str) -> None:
     """Copy owner, mode, access lists and labels from another file or directory."""
-    _copy_owner(path, model)
+    copy_owner(path, model)
     shutil.copystat(model, path)
 
 
-def _copy_owner(path: str, model: str) -> None:
+def copy_owner(path: str, model: str) -> None:
     status = os.lstat(model)
     if (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
         os.chown(path, status.st_uid, status.st_gid, follow_symlinks=False)

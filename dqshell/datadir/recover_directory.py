@@ -36,7 +36,7 @@ from ..storage.recovery import RecoveredLog, find_flaw
 from ..system import small_files
 from ..system.atomic_file import cannot, explained, lock, sync_directory
 from ..system.log import Logger
-from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, link, write_new
+from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, copy_owner, link, write_new
 from .packed import SUFFIX
 
 _log = Logger(__name__)
@@ -307,8 +307,16 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
             own_model = old if os.path.exists(old) else model
             write_new(os.path.join(new, name), text.encode(), own_model)
     _write_log(new, directory, source, log, model)
+    for name in [*_data_files(os.listdir(new)), *filter(texts.get, texts)]:
+        if _has_wrong_owner(path := os.path.join(new, name), directory):
+            copy_owner(path, directory)
     copy_access(new, directory)
     sync_directory(new)
+
+
+def _has_wrong_owner(path: str, directory: str) -> bool:
+    """Files that were copied into a service's directory with sudo belong to root, and its node could not open them."""
+    return os.geteuid() == 0 and os.lstat(path).st_uid == 0 and os.stat(directory).st_uid != 0
 
 
 def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, model: str | None) -> None:
@@ -317,7 +325,8 @@ def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, mode
     is_same_directory = not is_archive and os.path.realpath(source.path) == directory
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        if is_same_directory and not kept.size and link(old, path):  # a whole file can be shared, which needs no space
+        # A whole file can be shared, which needs no space.
+        if is_same_directory and not kept.size and not _has_wrong_owner(old, directory) and link(old, path):
             continue
         with source.open(kept.source) as file:
             copy_content(file, path, old if is_same_directory else model, kept.size)

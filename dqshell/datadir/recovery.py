@@ -1,9 +1,9 @@
-"""Plan a recovery: source and target directory, the new members, possible losses, and what is left to do after it."""
+"""Plan a recovery: source and target directory, the new members, possible losses, and dangers."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
@@ -12,25 +12,27 @@ from ..cluster.status.node import find_member
 from ..cluster.status.product_members import tables_of, tables_sql
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
-from ..products import PLAIN, Product
+from ..products import Product
 from ..products.facts import Recovered, Tables
 from ..storage.configuration import StoredMember
 from ..storage.description import DataDirectory, Position
+from ..storage.names import LOCK
 from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
 from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
-from ..wording import plural
 from . import recover_directory
-from .app_files import JOIN, address_line, belongs_to_app, new_app_files
-from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
+from .app_files import JOIN, belongs_to_app, new_app_files
+from .data_owner import APP, INFO, Owner, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .database_copies import Copies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
+from .other_members import Answers
+from .packed import PackedFolder
 from .recover_directory import UNREPORTED, mark_of
 
 _log = Logger(__name__)
@@ -77,8 +79,7 @@ class Recovery:
     before: tuple[StoredMember, ...]  # the present members
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
-    dangers: list[str] = field(default_factory=list)  # reasons not to do it
-    running: list[str] = field(default_factory=list)  # reasons to believe that a node runs; each is a danger
+    answers: Answers = field(default_factory=Answers)  # those of the members, once they were asked
     obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
     corrected: list[str] | None = None  # the product's files that were changed, too; None until that has succeeded
 
@@ -100,6 +101,73 @@ class Recovery:
         return [(old[member.id], member) for member in self.after if member.address != old[member.id].address]
 
     @property
+    def is_apart(self) -> bool:
+        """Whether no remaining node has an address of the old cluster, so that neither calls the other."""
+        old = {member.address for member in self.before} | self.answers.addresses_in_use
+        return old.isdisjoint(member.address for member in self.kept)
+
+    @property
+    def is_drill(self) -> bool:
+        """Whether a copy becomes a separate cluster, beside the one that still works."""
+        if not (self.answers.sign_of_life and self.is_apart):
+            return False
+        # The application's own directory holds a copy only if the original runs elsewhere.
+        places = [os.path.realpath(self.product.data_directory(home)) for home in self.product.directories]
+        is_in_place = os.path.realpath(self.target.path).endswith(tuple(places))
+        return not is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
+
+    @property
+    def splits_the_cluster(self) -> bool:
+        return bool(self.answers.sign_of_life) and not self.is_drill
+
+    @property
+    def running(self) -> list[str]:
+        """Reasons to believe that a node runs on this machine right now, which must not."""
+        target = self.target
+        # Without a lock file, only its address shows that a node uses the directory itself, and not a copy.
+        has_lock = os.path.exists(os.path.join(target.path, LOCK))
+        if self.is_drill and (has_lock or isinstance(target.directory.files, PackedFolder)):
+            return [reason] if (reason := why_running(target.path, ())) else []
+        return running(self.homes)
+
+    @property
+    def dangers(self) -> list[str]:
+        """Reasons not to do it."""
+        dangers = []
+        if self.splits_the_cluster:
+            dangers.append(f"the cluster is still running: {self.answers.sign_of_life}")
+        if self.moved and (objection := self.product.move_objection(self.source.tables)[0]):
+            dangers.append(objection)
+        if self.source.directory.damage:
+            dangers.append(f"{self.source.shown} is damaged")
+        return dangers + [f"a node is running: {reason}" for reason in self.running]
+
+    @property
+    def doubts(self) -> list[str]:
+        """What the user must know about the other machines before deciding."""
+        if self.is_drill:
+            return [
+                f"the cluster is still running ({self.answers.sign_of_life}), so this makes a second, separate one, as "
+                "for a drill. If a node has only moved, do not recover it: remove it, and add it under its new address"
+            ]
+        doubts = list(self.answers.doubts(self._read_addresses))
+        with_data = {member.id for member in self.before if member.role != SPARE}
+        if unread := [
+            one.address for one in self.kept if one.id in with_data and one.address not in self._read_addresses
+        ]:
+            doubts.append(
+                f"not read: the data of {', '.join(unread)}. Recover on only one machine: if that was already done "
+                "there, this makes a second cluster"
+            )
+        return doubts
+
+    @property
+    def _read_addresses(self) -> set[str]:
+        """The old and new addresses of the nodes whose directories were read."""
+        ids = {home.id for home in self.homes}
+        return {member.address for member in (*self.before, *self.after) if member.id in ids}
+
+    @property
     def for_the_product(self) -> Recovered:
         """The facts that the product needs to correct its files, and to name its next steps."""
         # The source comes last, so that its names win.
@@ -118,6 +186,8 @@ class Recovery:
             if self.product.keeps_lost:
                 left_out += f"; spares until {self.product.title} removes them"
             lines.append(f"left out: {left_out}")
+        if stopped := [address for address in self.answers.stopped if address not in self._read_addresses]:
+            lines.append(f"stopped, as the connection is refused: {', '.join(stopped)}")
         written = self.target.shown
         if self.source is not self.target:
             written += f" with the data of {self.source.shown}"
@@ -208,8 +278,6 @@ def plan(
     _check_addresses(after)
     recovery = Recovery(product, list(homes), source, target, before, after)
     recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.directory) for home in homes})
-    recovery.running = running(homes)
-    recovery.dangers = _dangers(recovery)
     recovery.obstacles = _obstacles(recovery, library)
     return recovery
 
@@ -297,15 +365,6 @@ def _choose_target(homes: Sequence[Home], source: Home, kept: Sequence[StoredMem
     )
 
 
-def _dangers(recovery: Recovery) -> list[str]:
-    dangers = []
-    if recovery.moved and (objection := recovery.product.move_objection(recovery.source.tables)[0]):
-        dangers.append(objection)
-    if recovery.source.directory.damage:
-        dangers.append(f"{recovery.source.shown} is damaged")
-    return dangers + [f"a node is running: {reason}" for reason in recovery.running]
-
-
 def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
     """What a recovery does not mend, and a node may not survive."""
     directory = recovery.source.directory
@@ -345,44 +404,3 @@ def carry_out(recovery: Recovery) -> str:
         recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
         _log.info("corrected the application's files: %s", recovery.corrected)
     return before
-
-
-def next_steps(recovery: Recovery) -> Iterator[str]:
-    """The next steps, in order."""
-    product = recovery.product
-    target = recovery.target
-    recovered = recovery.for_the_product
-    first, *others = recovery.kept
-    named = recovered.named
-    start = product.service(target.path).start
-    how_to_start = f": {start}" if start else ""
-    yield from product.steps_before_start(recovered, recovery.corrected is not None)
-    if recovery.obstacles:
-        yield f"Start {named(first)}{how_to_start}. It may abort, at once or later, because {recovery.obstacles[0]}."
-        save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
-        yield f"If it does, keep the data of all nodes, and save what can be read for a new cluster: {save}"
-    else:
-        yield f"Start {named(first)}{how_to_start}. It leads within seconds."
-    if others and recovery.moved and target.owner.kind == APP:
-        # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
-        yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."
-        for moved in recovered.moved:
-            if moved.id != first.id:
-                yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
-    if others:
-        yield from product.steps_for_others(recovered)
-        yield f"Start {named(*others)}, without changing any data there."
-    if lost := recovery.lost:
-        yield f"Delete the data of {named(*lost)} before {plural(len(lost), 'it starts', 'they start')} again."
-    yield from product.steps_for_lost(recovered)
-    if product is PLAIN and target.owner.kind == BARE:  # no program assigns the roles
-        here = ("dqshell", "-s", first.address)
-        for member in others:
-            yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
-        add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
-        yield f"Start new nodes, and add each with the id that it was started with: {add}"
-    else:
-        how_to_add = " in the application's usual way"
-        if command := product.add_command():
-            how_to_add = f": {command}"
-        yield f"Add new nodes{how_to_add}. The application makes them voters."

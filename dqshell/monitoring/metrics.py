@@ -91,7 +91,9 @@ def _cluster_gauges(health: Health) -> Iterator[Gauge]:
     is_known = health.state != UNKNOWN
     if is_known:
         yield _plain_gauge("voters", "Members that vote.", standing.voters)
-    yield _plain_gauge("voters_online", "Voters that answer and name the leader.", standing.online)
+    yield _plain_gauge(
+        "voters_online", "Voters that name the leader; without a quorum, those that answer.", standing.online
+    )
     if is_known:
         yield _plain_gauge(
             "failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates

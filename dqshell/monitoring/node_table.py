@@ -136,6 +136,8 @@ def _no_leader(view: View) -> NoLeader:
         advice = f"To get a majority, {for_a_majority(view)}."
     elif not any(node.is_online for node in view.nodes):
         advice = view.how_to_connect
+    elif view.authority is None:
+        advice = view.absent(view.nodes).beside_empty_nodes([node.address for node in view.nodes if node.is_online])
     return NoLeader(why_no_leader(view), advice=advice)
 
 

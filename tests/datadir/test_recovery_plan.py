@@ -7,7 +7,8 @@ import pytest
 from dqshell.datadir import recovery
 from dqshell.datadir.data_owner import APP, BARE, Owner
 from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.recovery import Home, next_steps
+from dqshell.datadir.recovery import Home
+from dqshell.datadir.recovery_steps import next_steps
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Error, ExitCode
 from dqshell.storage.configuration import StoredMember

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 
-from ...driver import STANDBY, VOTER
+from ...driver import SPARE, STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
 from ...driver.routing.no_leader import ELECTION, nobody_elected
@@ -25,7 +25,7 @@ class Health:
 
     `leader`: the address of a node that says it leads. `is_confirmed`: whether a majority of the voters agrees.
     `named_leader`: the leader that a majority names, even if this machine cannot reach it.
-    `hint`: what to do about silent nodes, unless a problem says that; or "".
+    `hint`: what to do about silent or empty nodes, unless a problem says that; or "".
     """
 
     def __init__(
@@ -118,6 +118,8 @@ def _named_by_a_majority(view: View) -> str | None:
 
 def _standing(view: View, proof: Findings | None) -> Standing:
     """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
+    if view.leader is None and not _quorum_is_unknown(view):
+        return answering(view)  # these numbers tell how many must come back
     failed = proof.failed if proof else {}
     return Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
 
@@ -150,8 +152,6 @@ def _numbers(view: View, standing: Standing) -> str:
         return f"{standing.counts}: a majority answers, but there is no leader"
     if view.authority is None:
         return view.no_members
-    if view.leader is None:
-        return str(answering(view))
     return str(standing)
 
 
@@ -203,6 +203,8 @@ def _leadership_problem(view: View, leaderless: float) -> Remark | None:
 def _hint(view: View) -> str:
     if not any(node.is_online for node in view.nodes):
         return view.how_to_connect if view.about_silence else ""
+    if view.authority is None:
+        return view.absent(view.nodes).beside_empty_nodes([node.address for node in view.nodes if node.is_online])
     return view.about_silence if view.majority_answers and view.unreached_leader is None else ""
 
 
@@ -256,11 +258,13 @@ def nobody_leads(view: View, seconds: float) -> str:
 def for_a_majority(view: View) -> str:
     """How to get a majority of the voters back."""
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
+    remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
+    spares = [node.address for node in view.nodes if node.role == SPARE]
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
-        remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
-        return view.absent(view.voters).how_to_get_back(remaining)
-    recover = shell_command("dqshell", "recover")
-    return f"run `{recover}` to form a new cluster, because too many voters have lost their data"
+        return view.absent(view.voters).how_to_get_back(remaining, spares)
+    from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all products
+
+    return f"form a new cluster, because too many voters have lost their data: {how_to_recover(remaining, spares)}"
 
 
 def about_expiry(days: float) -> str:

@@ -14,11 +14,15 @@ from ...datadir.data_owner import product_of
 from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import age
 from ...datadir.losses import NOTHING_LOST
-from ...datadir.recovery import Home, Recovery, carry_out, next_steps, plan, read_home, running
+from ...datadir.other_members import Answers, ask_members
+from ...datadir.packed import PackedFolder
+from ...datadir.recovery import Home, Recovery, carry_out, plan, read_home, running
+from ...datadir.recovery_steps import next_steps
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
+from ...products import PLAIN
 from ...sandbox.installed import installed_version
 from ...system.shell_command import shell_command
 from ...wording import joined
@@ -34,6 +38,7 @@ from ..framework.options import (
 from ..framework.parsing import DIRECTORY, Command, Kind
 from ..framework.result import Result, Row
 from .inspection import member_fields
+from .ways_to_members import ways_to_members
 
 
 @click.command(cls=Command, changes=True)
@@ -63,6 +68,9 @@ def recover(
     directory of an application on this machine. Name all directories that you still have, so that the newest data is
     used.
 
+    Run it once, on one machine. It first asks the members, and refuses if they have a leader. For a drill beside a
+    running cluster, recover a copy, and give it another address with --move.
+
     Only one directory is replaced, in a single step, and its old content is kept beside it. The command then prints the
     next steps; the other nodes only need to be started. With --move, a node keeps its data under a new address.
 
@@ -91,11 +99,23 @@ def recover(
         homes = [_read_settled_home(console, place, dry_run) for place in places]
         _check_product(homes, call.product, force)
         recovery = plan(homes, nodes, moves, call.product, installed_version)
+        recovery.answers = _ask_all(call, recovery)
         _show_plan(call, recovery, dry_run, force)
         if dry_run:
             call.show(_result(recovery, dry_run=True))
         else:
             _carry_out(call, recovery, force)
+
+
+def _ask_all(call: Call, recovery: Recovery) -> Answers:
+    """Ask at the new addresses, too: the same recovery may have been done on another machine."""
+    return _ask(call, recovery.target, [*recovery.before, *recovery.after])
+
+
+def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
+    call.console.progress("asking the other members")
+    product = product_of(home.owner, home.directory, home.shown, call.product)
+    return ask_members(members, ways_to_members(home.path, product, call.product, call.environment.variables))
 
 
 def _result(recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
@@ -126,17 +146,18 @@ def _possible_losses(recovery: Recovery) -> list[str]:
 def _show_plan(call: Call, recovery: Recovery, dry_run: bool, force: bool) -> None:
     """Show the plan. Raises Refused if it has dangers, unless it is forced."""
     console = call.console
-    losses = _possible_losses(recovery)
-    for line in recovery.lines():
+    caveats = _possible_losses(recovery) + recovery.doubts
+    for line in recovery.lines() + recovery.doubts:
         if dry_run:
             call.tell(line)
-        elif line in losses or line.endswith(tuple(recovery.obstacles)):
+        elif line in caveats or line.endswith(tuple(recovery.obstacles)):
             console.caveat(line)
         else:
             console.notice(line)
-    if recovery.dangers and not force:
-        raise Refused(f"not done: {joined(*recovery.dangers)}", advice=_remedy(recovery))
-    for danger in recovery.dangers:
+    dangers = recovery.dangers
+    if dangers and not force:
+        raise Refused(f"not done: {joined(*dangers)}", advice=_remedy(recovery))
+    for danger in dangers:
         console.caveat(f"forced, although {danger}")
 
 
@@ -191,16 +212,22 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     console, shown = call.console, recovery.target.shown
     console.confirm(f"Write the recovered data to {shown}")
     # The question may have waited for a long time, so look again.
-    if not force and (reasons := running(recovery.homes)):
-        raise Refused(
-            f"not done: a node was started in the meantime: {reasons[0]}", advice="Stop it, and run this command again."
-        )
+    if not call.values["yes"]:
+        recovery.answers = _ask_all(call, recovery)
+    if not force and (dangers := recovery.dangers):
+        raise Refused(f"not done: a node was started in the meantime: {dangers[0]}", advice=_remedy(recovery))
     console.progress("writing and verifying the new directory")
     before = carry_out(recovery)
     call.show(_result(recovery, dry_run=False, kept_as=_as_named(shown, before)))
     console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
+    if recovery.product is not PLAIN and not recovery.is_drill:
+        first = recovery.for_the_product.named(recovery.kept[0])
+        console.notice(f"unless a step names another machine, run its command on that of {first}")
+    elif isinstance(recovery.target.directory.files, PackedFolder) and os.stat(before).st_uid == 0:
+        chown = shell_command("chown", "-R", "USER:", "--", shown)
+        console.notice(f"the files belong to root; if the node runs as another user, first run here: {chown}")
     _warn_shell(console, before)
     recover_directory.mark_as_reported(recovery.target.path)
 
@@ -225,6 +252,12 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
         call.tell(f"after the undo: {shown}, {old.position}")
     if reasons := running([now]):
         raise Refused(f"not done: a node is running: {reasons[0]}", advice="Stop it first.")
+    # This is no reason to refuse: that cluster may be the old one, to which the undo brings the node back.
+    if not recovered and (sign := _ask(call, now, now.directory.members).sign_of_life):
+        console.caveat(
+            f"the cluster is running: {sign}. If that is the recovered one, this node must not return to it with its "
+            "old data, and an undo here changes nothing on the other machines"
+        )
     loss = "the old directory lacks all changes since the recovery"
     result = partial(
         Result.change,
@@ -293,6 +326,14 @@ def _warn_shell(console: Console, old: str) -> None:
 
 def _remedy(recovery: Recovery) -> str:
     """The advice for a recovery that is refused because of its dangers."""
+    if recovery.splits_the_cluster and (len(recovery.before) > 1 or not recovery.running):
+        return (
+            "A recovery would split it. Start this node as it is, or replace it if it is damaged or has moved. For a "
+            "drill, recover a copy, and give it an unused address with --move. To recover all the same, first stop the "
+            "nodes on all machines."
+        )
+    if recovery.running and recovery.is_drill:
+        return f"If {recovery.target.shown} is a copy that no node uses, add --force."
     if recovery.running:
         risk = "--force does it anyway, but a node that runs during a recovery may lose or damage data."
         if stop := recovery.product.service(recovery.target.path).stop:

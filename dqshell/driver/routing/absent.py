@@ -17,7 +17,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable
-from ...system.shell_command import GIVEN, shell_command
 from ...wording import plural
 from ..transport.dial import NotAccepted
 from ..transport.via import Via
@@ -71,9 +70,9 @@ class Absent:
             f"restart {plural(count, 'the node', 'these nodes')}, with kill -9 if necessary."
         )
 
-    def how_to_get_back(self, remaining: Sequence[str] | None = None) -> str:
+    def how_to_get_back(self, remaining: Sequence[str] | None = None, spares: Sequence[str] = ()) -> str:
         """The advice for all of them, without a capital and a full stop. With the `remaining` members, which answer,
-        it includes the last resort."""
+        it includes the last resort. `spares`: which members are spares."""
         steps = []
         if self.down:
             steps.append(f"start {' and '.join(self.down)}.{self._about_tunnels(self.down)}")
@@ -87,8 +86,17 @@ class Absent:
                 "frozen: check the network, or restart it."
             )
         if remaining is not None and not self.silent:
-            steps.append(_if_lost(self.down, remaining))
+            steps.append(_if_lost(self.down, remaining, spares))
         return " ".join(steps).removesuffix(".")
+
+    def beside_empty_nodes(self, empty: Sequence[str]) -> str:
+        """The advice if only these nodes answer, which know no members, in whole sentences."""
+        cure = self.how_to_get_back() if self.down or self.silent else "start its voters, and name them as servers"
+        return (
+            f"{' and '.join(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and "
+            f"cannot take over. To reach the cluster, {cure}. If all voters are lost for good, you need a backup or "
+            "an archive."
+        )
 
     def _about_tunnels(self, addresses: Sequence[str]) -> str:
         ends = [self._via.routes[address] for address in addresses if address in self._via.routes]
@@ -97,12 +105,12 @@ class Absent:
         return f" Check the {plural(len(ends), 'tunnel', 'tunnels')} at {' and '.join(ends)} first."
 
 
-def _if_lost(down: Sequence[str], remaining: Sequence[str]) -> str:
+def _if_lost(down: Sequence[str], remaining: Sequence[str], spares: Sequence[str]) -> str:
     """The alternative to starting these voters. `remaining` are the members that answer."""
-    directory = [] if GIVEN.values.get("cluster") else ["DATA_DIR"]  # -C finds an application's directory
-    recover = shell_command("dqshell", "recover", "--keep", ",".join(remaining) or "NODE,NODE", *directory)
-    return (
-        f"If {plural(len(down), 'it is', 'they are')} lost for good, stop {' and '.join(remaining) or 'the others'}, "
-        f"and run `{recover}` on {'its machine' if len(remaining) == 1 else 'one of their machines'}. The last changes "
-        "may be lost"
-    )
+    from .last_resort import how_to_recover  # seldom needed, and it loads all products
+
+    they_are = plural(len(down), "it is", "they are")
+    lost = "The last changes may be lost"
+    if remaining and set(remaining) <= set(spares):
+        lost = "A spare gets no changes, so a backup or an archive may have much newer data"
+    return f"If {they_are} lost for good, {how_to_recover(remaining, spares)}. {lost}"

@@ -6,8 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ...errors import Error, NoLeader, Unavailable
-from ...system.shell_command import shell_command
-from ...wire.messages import VOTER, Server, ServerInfo
+from ...wire.messages import SPARE, VOTER, Server, ServerInfo
 from ..transport.via import Via
 
 if TYPE_CHECKING:
@@ -111,7 +110,10 @@ class FailedSearch:
         """How many voters answered, and what would help; "" if that is unknown."""
         voters = self._voters
         if not voters:
-            return f"{len(self._answers)} of {len(self._verdicts)} known nodes answered", ""
+            text = f"{len(self._answers)} of {len(self._verdicts)} known nodes answered"
+            if not self._answers or self._members:
+                return text, ""
+            return text, self._absent(self._verdicts).beside_empty_nodes(list(self._answers))
         absent = self._absent(voters)
         # A voter lists its members. If the node at its address lists none, it is a different node.
         present = [address for address in voters if address in self._answers and address in self._lists]
@@ -125,10 +127,10 @@ class FailedSearch:
         down = [address for address in voters if address not in self._answers]
         if 2 * (len(present) + len(down)) <= len(voters):
             return text, ""  # starting them would not be enough
-        remaining = [
-            one.address for one in self._members if one.address in self._answers and one.address in self._lists
-        ]
-        return text, _as_sentence(absent.how_to_get_back(remaining))
+        spares = [one.address for one in self._members if one.role == SPARE]
+        answering = [one.address for one in self._members if one.address in self._answers]
+        remaining = [address for address in answering if address in self._lists or address in spares]
+        return text, _as_sentence(absent.how_to_get_back(remaining, spares))
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
@@ -168,8 +170,11 @@ def nobody_elected(
         if absent is not None and absent.silent:
             return f"{cause} {_as_sentence(absent.how_to_get_back())}"
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
-    recover = shell_command("dqshell", "recover")
-    return f"{cause} A restart does not help. Stop the nodes, and run `{recover}` on their directories."
+    from .last_resort import how_to_recover  # seldom needed, and it loads all products
+
+    members = {member.address: member.role for address in up for member in lists[address]}
+    spares = [address for address, role in members.items() if role == SPARE and address not in voters]
+    return f"{cause} A restart does not help. {_as_sentence(how_to_recover(members, spares))}"
 
 
 def otherwise(silence: str) -> str:

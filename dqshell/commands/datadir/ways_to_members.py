@@ -1,0 +1,53 @@
+"""Find the certificates and the transport with which the members in a data directory can be reached."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+
+from ...config import settings
+from ...config.profiles import Absent, Denied
+from ...config.schema import CLUSTER, Setting
+from ...config.settings import ChosenSettings
+from ...driver import Network
+from ...driver.routing.from_settings import credentials, network_of, select
+from ...errors import ConfigurationError, Refused
+from ...products import PLAIN, Product
+
+
+def ways_to_members(
+    directory: str, product: Product, name: str | None, variables: Mapping[str, str]
+) -> Iterator[Network]:
+    """Yield the ways that may work, the likeliest first, and plain TCP last. `name`: the cluster that the user named.
+
+    Settings that cannot be used are skipped, because a broken certificate must not keep anybody from a recovery.
+    """
+    tried = []
+    for chosen in _settings(os.path.realpath(directory), product, name, variables):
+        way = [chosen[key] for key in ("transport", "cert", "ca", "pin", "via")]
+        if any(way) and way not in tried:
+            tried.append(way)
+            with suppress(ConfigurationError, Refused):
+                yield network_of(chosen, credentials(chosen), ())
+    yield Network()
+
+
+def _settings(
+    directory: str, product: Product, name: str | None, variables: Mapping[str, str]
+) -> Iterator[ChosenSettings]:
+    with suppress(ConfigurationError):
+        file = settings.load(variables) if name else None
+        yield select({"cluster": name}, variables, file)  # without a name, the environment may have certificates
+    if product is not PLAIN:
+        with suppress(Absent, Denied, ConfigurationError):
+            yield _chosen(product.static | product.look(directory.removesuffix(f"/{product.data}")))
+        with suppress(Absent, Denied, ConfigurationError):  # the directory may be a copy, or an archive
+            yield _chosen(product.find(variables))
+    yield _chosen({"cert": f"{directory}/cluster.crt", "key": f"{directory}/cluster.key"})
+
+
+def _chosen(values: Mapping[str, Setting]) -> ChosenSettings:
+    chosen = ChosenSettings(CLUSTER, None)
+    chosen.add(values, lambda _: "the application's files")
+    return chosen

@@ -1,0 +1,124 @@
+"""Ask the members of a cluster whether it still works, before its data is recovered.
+
+This machine's files and processes say nothing about the others. Only an answer proves that they have a leader, and only
+a refused connection suggests that a node is stopped. Everything else is reported as not checked.
+"""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+
+from ..cluster.status.node import Node
+from ..cluster.status.probe import ask_nodes
+from ..cluster.status.quorum import majority
+from ..driver import VOTER, Network
+from ..driver.transport.dial import NotAccepted, NotConnected
+from ..errors import ConfigurationError
+from ..storage.configuration import StoredMember
+from ..wording import listed, plural
+
+
+@dataclass
+class Answers:
+    """What was found at the addresses of the members. The dictionaries have the reason for each address."""
+
+    members: list[Node] = field(default_factory=list)  # they answer, and have data of this cluster
+    foreign: list[str] = field(default_factory=list)  # they answer, and belong to another cluster
+    stopped: list[str] = field(default_factory=list)  # the connection is refused
+    unreached: dict[str, str] = field(default_factory=dict)  # not even their machines answer
+    listening: dict[str, str] = field(default_factory=dict)  # a program accepts the connection, but does not talk to us
+
+    @property
+    def answering(self) -> list[str]:
+        return [node.address for node in self.members]
+
+    @property
+    def addresses_in_use(self) -> set[str]:
+        """Those of the members that answer, and all that they list."""
+        return {*self.answering, *(member.address for node in self.members for member in node.members)}
+
+    @property
+    def sign_of_life(self) -> str:
+        """Why the cluster needs no recovery; "" if nothing shows that."""
+        for node in self.members:
+            if node.claims_to_lead:
+                return f"{node.address} leads"
+        for node in self.members:
+            voters = {member.address for member in node.members if member.role == VOTER}
+            if node.address not in voters:  # what other nodes know may be old
+                continue
+            if node.named_leader and node.named_leader not in self.stopped:
+                return f"{node.address} {node.said}"
+            present = sorted(voters.intersection(self.answering))
+            if len(present) >= majority(len(voters)):
+                return f"a majority of its voters answers ({listed(present)}), and may elect a leader at any moment"
+        return ""
+
+    def doubts(self, read: Collection[str]) -> Iterator[str]:
+        """What speaks against a recovery, but proves nothing. `read`: the nodes whose directories we have."""
+        if self.sign_of_life:
+            return
+        if running := self.answering:
+            yield f"still running, without a leader, and perhaps with newer data: {listed(running)}"
+        if self.foreign:
+            yield f"in use by a cluster with other members: {listed(self.foreign)}"
+        if self.listening:
+            yield (
+                f"could not be asked, although a program listens there: {_with_reasons(self.listening)}. The cluster "
+                "may still work. If it needs certificates, name it with -C"
+            )
+        if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
+            they_are = plural(len(unreached), "it is", "they are")
+            yield (
+                f"could not be asked: {_with_reasons(unreached)}. If {they_are} only cut off from this machine, a "
+                "recovery splits the cluster"
+            )
+
+
+def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Answers:
+    """Ask these members, and all that they name. Where a program does not talk to us, try the next of the `ways`."""
+    known = {(member.id, member.address) for member in members}
+    addresses = list(dict.fromkeys(member.address for member in members))
+    nodes: dict[str, Node] = {}
+    for network in ways:
+        for node in ask_nodes(addresses, network, None, {}, None).nodes:
+            if node.address not in nodes or _has_answered(node):  # the first way is the likeliest, so its error stays
+                nodes[node.address] = node
+        answers = _sort(nodes.values(), known)
+        addresses = list(answers.listening)
+        if not addresses or answers.members:
+            break
+    return _sort(nodes.values(), known)
+
+
+def _has_answered(node: Node) -> bool:
+    """Unlike `is_online`, this also holds for a node that leads a second cluster, or has no data."""
+    return node.named_leader is not None
+
+
+def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:
+    answers = Answers()
+    for node in nodes:
+        if node.error is None or _has_answered(node):
+            if any((member.id, member.address) in known for member in node.members):
+                answers.members.append(node)
+            elif node.members:
+                answers.foreign.append(node.address)
+            continue
+        cause = node.error.__cause__
+        if isinstance(cause, NotConnected) and cause.errno == errno.ECONNREFUSED:
+            answers.stopped.append(node.address)
+        elif isinstance(cause, (NotConnected, NotAccepted)) or isinstance(node.error, ConfigurationError):
+            answers.unreached[node.address] = node.error.message
+        else:
+            answers.listening[node.address] = node.error.message
+    return answers
+
+
+def _with_reasons(reasons: dict[str, str]) -> str:
+    by_reason: dict[str, list[str]] = {}
+    for address, reason in reasons.items():
+        by_reason.setdefault(reason, []).append(address)
+    return ", ".join(f"{listed(addresses)} ({reason})" for reason, addresses in by_reason.items())

@@ -1,0 +1,116 @@
+"""Say what is left to do after a recovery, and on which machine. No step deletes data that may be in use."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+from ..products import PLAIN
+from ..system.shell_command import shell_command
+from ..wording import listed, plural
+from .app_files import address_line
+from .data_owner import APP, BARE, CLUSTER, INFO, is_of_this_machine
+from .recovery import Recovery
+
+
+def next_steps(recovery: Recovery) -> Iterator[str]:
+    """The next steps, in order."""
+    if recovery.is_drill:
+        yield from _steps_of_a_drill(recovery)
+        return
+    yield from _before_the_start(recovery)
+    yield from _starting(recovery, recovery.product.service(recovery.target.path).start)
+    yield from _about_the_lost(recovery)
+    yield from recovery.product.steps_for_lost(recovery.for_the_product)
+    yield from _growing(recovery)
+
+
+def _steps_of_a_drill(recovery: Recovery) -> Iterator[str]:
+    """The application's commands are left out, because they may act on the cluster that is in use."""
+    live = listed(sorted(recovery.answers.addresses_in_use))
+    yield (
+        f"Leave {live} untouched. The application may have these addresses in its own data or settings, so run it on "
+        "the copy only where it cannot reach them."
+    )
+    yield from _starting(recovery, "")
+    yield "After the drill, stop what you have started. Never add it to the other cluster."
+
+
+def _before_the_start(recovery: Recovery) -> Iterator[str]:
+    answers, product, target = recovery.answers, recovery.product, recovery.target
+    recovered = recovery.for_the_product
+    first = recovery.kept[0]
+    if (running := [*answers.answering, *answers.listening]) and not recovery.is_apart:
+        undo = shell_command("dqshell", "recover", "--undo", target.shown)
+        yield (
+            f"Check on the {plural(len(running), 'machine', 'machines')} of {listed(running)} whether the cluster "
+            f"still works. If it does, run `{undo}` here, and skip the other steps. If not, stop the nodes there."
+        )
+    if recovery.is_apart and product is not PLAIN:
+        yield f"If this is a drill, go on only on a machine from which {product.title} cannot reach the old cluster."
+    # A product that keeps the role in a file of its own has a step that puts both back.
+    if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not product.keeps_role:
+        yield (
+            f"Copy {target.shown} back to the machine of {recovered.named(first)}, in place of its data directory. "
+            "Move the old one away first, and give the files the same owner."
+        )
+    yield from product.steps_before_start(recovered, recovery.corrected is not None)
+
+
+def _starting(recovery: Recovery, command: str) -> Iterator[str]:
+    target, recovered = recovery.target, recovery.for_the_product
+    first, *others = recovery.kept
+    named = recovered.named
+    how_to_start = f": {command}" if command else ""
+    if recovery.obstacles:
+        yield f"Start {named(first)}{how_to_start}. It may abort, at once or later, because {recovery.obstacles[0]}."
+        save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
+        yield f"If it does, keep the data of all nodes, and save what can be read for a new cluster: {save}"
+    else:
+        yield f"Start {named(first)}{how_to_start}. It leads within seconds."
+    if not others:
+        return
+    if recovery.moved and target.owner.kind == APP:
+        # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
+        yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."
+        for moved in recovered.moved:
+            if moved.id != first.id:
+                yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
+    yield from recovery.product.steps_for_others(recovered)
+    if recovery.is_drill:  # the logs of their copies have the old members, whom they would ask for votes
+        yield f"Start {named(*others)} only on a network without a route to the other cluster."
+    else:
+        yield f"Start {named(*others)}, without a recovery or any other change of the data there."
+
+
+def _about_the_lost(recovery: Recovery) -> Iterator[str]:
+    answers = recovery.answers
+    lost = [member for member in recovery.lost if member.address not in answers.foreign]
+    if not lost:
+        return
+    names = recovery.for_the_product.named(*lost)
+    they_start = plural(len(lost), "it starts", "they start")
+    if recovery.is_apart:
+        yield f"If this is a drill, leave {names} untouched. If not, move that data away before {they_start} again."
+    elif answers.members or answers.listening:
+        yield f"Move the data of {names} away before {they_start} again. Keep it, because it may be newer."
+    elif any(member.address in answers.unreached for member in lost):
+        yield f"Delete the data of {names} before {they_start} again. If a node was only cut off, save it first."
+    else:
+        yield f"Delete the data of {names} before {they_start} again."
+
+
+def _growing(recovery: Recovery) -> Iterator[str]:
+    product = recovery.product
+    first, *others = recovery.kept
+    if product is PLAIN and recovery.target.owner.kind == BARE:  # no program assigns the roles
+        here = ("dqshell", "-s", first.address)
+        for member in others:
+            yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
+        add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
+        yield f"Start new nodes, and add each with the id that it was started with: {add}"
+    else:
+        how_to_add = " in the application's usual way"
+        if command := product.add_command():
+            how_to_add = f": {command}"
+        yield f"Add new nodes{how_to_add}. The application makes them voters."
