@@ -97,11 +97,27 @@ def test_a_voter_that_must_be_restarted_is_the_first_voter() -> None:
     assert next(iter(found.drains)) == "n2"
 
 
-@pytest.mark.parametrize("own", ["n2", "n3"])
+@pytest.mark.parametrize("own", ["n1", "n2", "n3"])
 def test_the_node_of_this_machine_comes_last_and_costs_no_election(own: str) -> None:
     for checks, elections in (True, 3), (False, 1):
         found = schedule(cluster(3), checks=checks, own=own)
         assert (list(found.drains)[-1], found.elections) == (own, elections)
+
+
+@pytest.mark.parametrize(("voters", "others"), SHAPES)
+def test_the_leader_comes_last_on_its_own_machine_whichever_nodes_are_named(voters, others) -> None:
+    members = cluster(voters, others)
+    rest = [one.address for one in members[1:]]
+    for named in [*combinations(rest, 1), *combinations(rest, 2), rest]:
+        found = schedule(members, ("n1", *named), own="n1")
+        check(members, found)
+        assert (list(found.drains)[-1], found.elections <= voters) == ("n1", True)
+
+
+@pytest.mark.parametrize("own", ["n1", "n2"])
+def test_the_node_of_this_machine_comes_earlier_if_the_checks_need_its_restart(own: str) -> None:
+    members = [one.changed(needs_restart=one.address == own) for one in cluster(3)]
+    check(members, schedule(members, own=own))
 
 
 def test_the_only_voter_cannot_go_down() -> None:

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.cluster.reboots import Machines, restart
+from tests.conftest import server_version
 from tests.facts import Facts
-from tests.partitions.sites import until
+from tests.partitions.sites import host, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -75,7 +76,18 @@ def test_it_restarts_nothing_while_a_voter_is_mute(site: Site, tmp_path: Path) -
 
 def test_the_node_of_this_machine_comes_last(new_site: Callable[..., Site], tmp_path: Path) -> None:
     site = new_site()
-    for own in site.by_role()[1:]:
+    for own in site.by_role():
         with site.switch.machines[own.address.rpartition(":")[0]].entered():
             done = Machines(tmp_path, print).rolling_restart("-s", site.servers, "--dry-run")
         assert done.stdout == Facts(f"3. {own.address}", f"{own.address} is on this machine"), done
+
+
+def test_the_first_leader_that_comes_last_is_checked_again(site: Site, tmp_path: Path) -> None:
+    if server_version() == (1, 18, 2):
+        pytest.skip("no node may lead twice")
+    own = site.by_role()[0]
+    machines = Machines(tmp_path, lambda address, _: restart(site, address))
+    with site.switch.machines[host(own)].entered():
+        done = machines.rolling_restart("-s", site.servers, "-f", "json")
+    assert (done.code, machines.asked[2:]) == (0, [own.address]), done
+    assert json.loads(done.stdout)[1]["steps"] == [Facts(f"to {own.address}, then to {machines.asked[0]}")]

@@ -15,6 +15,9 @@ each replaces only the member that goes down, by one that is done. With five vot
 That is one election for each voter, and no node leads twice without a restart in between, as dqlite 1.18.2 demands.
 The member that has led longest ago always leaves the group first, so what is known about the group stays recent.
 
+The node of this machine comes last even if it leads, because its reboot ends the run. With three voters, it then leads
+once more if it may, which shows that it reaches the node that has restarted meanwhile.
+
 The order also avoids dead connections. A node notices that another has restarted only when it sends to it, and loses
 that message. If this is a vote, nobody leads for seconds. Here each next leader finds a majority that is not affected.
 """
@@ -66,7 +69,7 @@ def order_nodes(members: Members, pending: Collection[str], checks: bool, own: s
         followers = _with_last(followers[::-1], own)
         outside_group = max(len(followers) - (Standing(members).quorum - 1), 0)
         order = [*unusable, *followers[:outside_group], leader.address, *followers[outside_group:]]
-        if own != leader.address:
+        if not any(one.needs_restart and one.address == own for one in members):  # the checks could not use it
             order = _with_last(order, own)
     return [address for address in order if address in pending]
 
@@ -92,6 +95,9 @@ def plan_drain(
         raise Refused(f"not done: {node.address} cannot go down: {joined(*plan.dangers)}", advice=remedy(plan))
     if heard is None or not quorum_check.is_needed(plan, node):
         return plan
+    if node.leads:
+        # No other node has led since the last restart, so nothing shows that it reaches the restarted one.
+        heard = {one.address: heard[one.address] for one in members if one.avoided and one.address in heard}
     # Rely on those that will stay up longest. Of the restarted ones, take the earliest: the others have started since,
     # so none has a dead connection to it, on which its vote would be lost.
     untouched = [one.address for one in possible_leaders(members) if one.address not in (*restarted, *order)]
