@@ -409,6 +409,11 @@ class Console(Listener):
         """Whether `confirm` can get a yes: from --yes, or from somebody at a terminal."""
         return self._assume_yes or self.environment.interactive
 
+    @property
+    def will_ask(self) -> bool:
+        """Whether `confirm` gets its answer from a person."""
+        return self.environment.interactive and not self._assume_yes
+
     def confirm(self, question: str) -> None:
         """Ask on a terminal. Raises Refused unless the answer is yes."""
         if self._assume_yes:
