@@ -76,7 +76,9 @@ def drain(
         if isinstance(error, Error) and error.exit_code in NOTHING_CHANGED:
             take_back()
         else:
-            admin.listener.notice(f"{node.address} stays marked as drained: drain it again, or undrain it")
+            admin.listener.notice(
+                f"{node.address} stays marked as drained: drain it again, or undrain it, on this machine"
+            )
         raise
     drain_records.forget_early_undrain(node, plan.before)
     _log.info("%s is drained: %s", node.address, result.standing)

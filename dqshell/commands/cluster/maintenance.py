@@ -57,7 +57,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
 
     Examples:
       dqshell drain 10.0.0.1:9001
-      dqshell drain --yes 10.0.0.1:9001 && ssh 10.0.0.1 reboot
+      dqshell drain --yes 10.0.0.1:9001 && ssh -t 10.0.0.1 sudo reboot
       dqshell drain --strict --yes self && reboot
     """
     operator = call.operator()
@@ -269,8 +269,8 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
     if record is None or is_running(members):
         raise Refused(
             f"not done: {node.maintenance}",
-            advice="Wait: the rolling restart undrains it. If that has stopped, run it again on its machine. "
-            "--force does it anyway.",
+            advice="Wait: the rolling restart undrains it. If that has stopped, run it again on the machine where "
+            "it was started. --force does it anyway.",
         )
 
 

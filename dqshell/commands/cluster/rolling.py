@@ -76,11 +76,15 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     warning, and without --yes also the question whether to go on. Each node has 900 seconds to restart, and as many to
     become ready; --wait changes that.
 
-    The run stops at the first problem, and shows the state of each node. Run it again to continue from there, also
-    after Ctrl-C or a reboot of this machine.
+    The run stops at the first problem, and shows the state of each node. Run it again on the same machine to
+    continue from there, also after Ctrl-C or a reboot of this machine, whose node comes last.
+
+    Under sudo, the commands run as root. The second example logs in as you instead. If your key is in an ssh agent,
+    also let sudo keep SSH_AUTH_SOCK.
 
     Examples:
-      dqshell -C lxd rolling-restart --exec 'ssh "$NODE_HOST" sudo reboot'
+      dqshell rolling-restart --exec 'ssh -t "$NODE_HOST" sudo reboot'
+      sudo dqshell -C lxd rolling-restart --exec 'runuser -u "$SUDO_USER" -- ssh -t "$NODE_HOST" sudo reboot'
       dqshell rolling-restart --exec ./upgrade.sh --ready ./smoke-test.sh
       dqshell rolling-restart --dry-run
       dqshell rolling-restart 10.0.0.1:9001 10.0.0.2:9001
@@ -158,6 +162,8 @@ def _options(call: Call, checks: bool) -> Options:
         ready=values["ready"] or "",
         variables=call.environment.variables,
         has_terminal=call.environment.interactive,
+        may_ask=call.console.will_ask and not values["dry_run"],
+        words=list(_words_to_continue(call)),
         checks=checks,
         wait=wait,
         stable=_STABLE if values["stable"] is None else values["stable"],
@@ -166,6 +172,17 @@ def _options(call: Call, checks: bool) -> Options:
         instruct=partial(call.console.tell, "notice", shown=True),  # even with --quiet
         confirm=call.console.confirm,
     )
+
+
+def _words_to_continue(call: Call) -> Iterator[str]:
+    """Permissions are left out, as in every command that we suggest."""
+    for option in "exec", "ready", "database", "stable", "wait":
+        value = call.values[option]
+        if value is not None:
+            yield f"--{option}"
+            yield value if isinstance(value, str) else f"{value:g}"
+    if call.values["no_proof"]:
+        yield "--no-proof"
 
 
 def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) -> None:
@@ -230,7 +247,7 @@ def _about_the_limits(operator: Operator, rolling: RollingRestart, no_proof: boo
     elif may_lag:
         yield "not checked: whether a node has caught up; that needs --database"
     if rolling.planner.own in drains:
-        yield f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again afterwards"
+        yield f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it"
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:

@@ -8,5 +8,6 @@ restart.py    asks for the restart of a node (command.py), and waits until it ha
 returning.py  waits until the node and its application are back, and the user's check succeeds (ready.py)
 state.py      the file that lets a run go on where the last one has stopped
 resume.py     what a new run makes of that file
+unfinished.py what `health` makes of it
 report.py     the state of each node, for the user
 """

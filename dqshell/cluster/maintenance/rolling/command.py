@@ -9,6 +9,8 @@ from pathlib import Path
 from ....driver.transport.dial import split_address
 from ....errors import ConfigurationError, Error
 
+AGENT = "SSH_AUTH_SOCK"  # the variable by which ssh finds its agent; sudo removes it
+
 _STDERR = 2
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 
@@ -14,6 +14,8 @@ class Options:
     ready         succeeds once a node may be relied on again; "" for none
     variables     the environment of both commands
     has_terminal  the command that restarts a node may ask the user
+    may_ask       a person answers `confirm`
+    words         the options on the command line that a run which continues this one needs, too
     checks        make quorum checks
     wait          seconds for a node to restart, and as many for each later step of its return
     stable        seconds for which it must then stay up
@@ -27,6 +29,8 @@ class Options:
     ready: str
     variables: Mapping[str, str]
     has_terminal: bool
+    may_ask: bool
+    words: Sequence[str]
     checks: bool
     wait: float
     stable: float

@@ -193,6 +193,8 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
         if member.drained_by_others:
             problem = member.maintenance
             advice = "Wait until that maintenance has ended."
+            if member.marker is not None and member.marker.is_rolling:
+                advice += " If that run has stopped, continue it on the machine where it was started."
         elif member.replaced:
             problem = f"{member.address} does not count: another node runs at its address"
             advice = "Remove it, and add the new node."
@@ -204,7 +206,7 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             advice = member.how_to_get_back
         elif member.drained:
             problem = f"{member.address} is drained"
-            advice = "Undrain it when it has restarted."
+            advice = "Undrain it on this machine when it has restarted."
         else:
             continue
         raise Refused(f"not done: {problem}", advice=f"{advice} {last_resort}".rstrip())

@@ -44,6 +44,8 @@ class Restart:
         self._watch = RestartWatch(turn.address, DrainMarker(turn.marker), network, listener)
         self._process: Popen[bytes] | None = None
         self._grace: Deadline | None = None  # set when the command has failed
+        # When to say what to do if the node still runs: at once if an earlier run has asked for the restart.
+        self._reminder = Deadline(0) if turn.phase is Phase.RESTARTING else None
         self.sighting = Sighting.RESTARTED if turn.phase is Phase.RETURNING else Sighting.UNCHANGED
 
     def close(self) -> None:
@@ -87,6 +89,8 @@ class Restart:
             if self.sighting is Sighting.RESTARTED and pid is None:
                 break
             self._give_up_if_failed()
+            if pid is None:
+                self._remind()
             if deadline.has_passed:
                 raise self._timed_out(seconds, pid)
             if pid is None or self._process is None:  # otherwise the command has the screen
@@ -147,6 +151,8 @@ class Restart:
         if not may_have_worked(code):
             turn.has_failed = True
             self._grace = Deadline(_AFTER_FAILURE)
+        elif code != 0:
+            self._reminder = Deadline(_AFTER_FAILURE)
         self._state.save()
         if code != 0:
             how = f"has exited with {code}, as it may at a reboot"
@@ -154,6 +160,24 @@ class Restart:
                 how = f"has failed with exit code {code}"
             self._listener.warning(f"the command {how}; checking whether {turn.address} restarts anyway")
         return None
+
+    def _remind(self) -> None:
+        """A refused login looks like a slow shutdown, which must not end the run. So this is only a warning."""
+        if self._reminder is None or not self._reminder.has_passed or self.sighting is not Sighting.UNCHANGED:
+            return
+        self._reminder = None
+        turn = self._turn
+        text = f"{turn.address} still runs"
+        if turn.command_exit:
+            text += f", so the command may have failed (exit code {turn.command_exit})"
+        text += ". Unless its machine is shutting down, restart it yourself, and the run continues."
+        if turn.command:
+            text += (
+                "\n  Or press Ctrl-C, fix the cause, and run the rolling restart again on this machine, without --yes: "
+                "it then offers to repeat the command. In a script, --start-over repeats it"
+            )
+            text += ", but also for the nodes that are done." if self._state.restarted else "."
+        self._listener.warning(text)
 
     def _give_up_if_failed(self) -> None:
         if self._grace is None or self.sighting is not Sighting.UNCHANGED:
@@ -188,5 +212,5 @@ class Restart:
             turn.has_failed = True  # ssh also ends with 255 if it cannot connect
             advice += " The command may have failed, so the next run starts it again."
         else:
-            advice += " If it is not, restart it yourself: the next run only waits for it."
+            advice += " If it is not, restart it yourself: the next run does not repeat the command unasked."
         return TimedOut(f"{after} has not restarted", advice=advice)

@@ -8,7 +8,8 @@ undraining its node. Otherwise it starts over. Either way, the node whose turn w
     may have run                        has lost its marker, or is down the run waits for it, and undrains it
     may have run                        still has its marker            the run waits: it may be shutting down
     has failed, is another one now,     still has its marker            the command runs again, with a warning
-      or the run starts over
+      the run starts over, or a person
+      says so when asked
     has failed, and is another one now  answers                         the same: others may have taken its marker
 """
 
@@ -25,7 +26,7 @@ from ...planning import drain_records
 from ...planning.plan import Members
 from ...status.quorum import Member
 from . import state as states
-from .command import running_pid
+from .command import AGENT, running_pid
 from .options import Options
 from .state import Phase, RunState, Turn
 
@@ -39,6 +40,8 @@ def resume(members: Members, named: Sequence[str], options: Options, listener: L
     command, start_over = options.command, options.start_over
     state.command = command
     state.has_ready = bool(options.ready)
+    state.words = list(options.words)
+    state.has_agent = AGENT in options.variables
     try:
         earlier = states.load(members)
     except Refused:
@@ -48,7 +51,7 @@ def resume(members: Members, named: Sequence[str], options: Options, listener: L
     if earlier is None:
         return state
     age = time() - earlier.updated
-    obstacle = _why_not_go_on(earlier, state, members)
+    obstacle = why_not_go_on(earlier, state.named, members)
     goes_on = not start_over and not obstacle
     addresses = {one.address for one in members}
     if goes_on:
@@ -70,14 +73,15 @@ def resume(members: Members, named: Sequence[str], options: Options, listener: L
         state.heard = {}
         state.former_leaders = set()  # they may well have restarted since
     if earlier.turn is not None:
-        state.turn = _resume_turn(earlier.turn, members, state, command, goes_on, listener)
+        state.turn = _resume_turn(earlier.turn, members, state, options, goes_on, listener)
     return state
 
 
-def _why_not_go_on(earlier: RunState, state: RunState, members: Members) -> str:
+def why_not_go_on(earlier: RunState, named: list[str], members: Members) -> str:
+    """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one."""
     if abs(time() - earlier.updated) >= _STALE:
         return "is too old"
-    if earlier.named != state.named:
+    if earlier.named != named:
         return "was for other nodes"
     if earlier.is_given_up:
         return "was given up"
@@ -123,13 +127,13 @@ def give_up(state: RunState, is_early: bool) -> None:
 
 
 def _resume_turn(
-    turn: Turn, members: Members, state: RunState, command: str, goes_on: bool, listener: Listener
+    turn: Turn, members: Members, state: RunState, options: Options, goes_on: bool, listener: Listener
 ) -> Turn | None:
     node = next((one for one in members if one.address == turn.address), None)
     if node is None:
         listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
         return None
-    if turn.phase is Phase.RESTARTING and _must_run_again(turn, node, members, command, goes_on):
+    if turn.phase is Phase.RESTARTING and _must_run_again(turn, node, members, options, goes_on):
         turn.phase = Phase.DRAINING
     if turn.phase is not Phase.DRAINING:
         turn.counts = turn.counts and goes_on
@@ -138,7 +142,7 @@ def _resume_turn(
         if node.drained:
             raise Refused(
                 f"not done: {turn.address} is still drained by an earlier rolling restart",
-                advice=f"Name it, too; or run `{shell_command('dqshell', 'undrain', turn.address)}`.",
+                advice=f"Name it, too; or run `{shell_command('dqshell', 'undrain', turn.address)}` on this machine.",
             )
         return None
     if turn.started:
@@ -150,7 +154,8 @@ def _resume_turn(
     return turn
 
 
-def _must_run_again(turn: Turn, node: Member, members: Members, command: str, goes_on: bool) -> bool:
+def _must_run_again(turn: Turn, node: Member, members: Members, options: Options, goes_on: bool) -> bool:
+    command = options.command
     if running_pid(turn.process) is not None:
         return False
     if drain_records.early_undrain(node, members) is not None and node.online:
@@ -159,4 +164,18 @@ def _must_run_again(turn: Turn, node: Member, members: Members, command: str, go
         return True
     if node.marker is None or node.marker.weight != turn.marker:
         return False
-    return turn.has_failed or turn.command != command or not goes_on
+    return turn.has_failed or turn.command != command or not goes_on or _is_wanted_again(turn, options)
+
+
+def _is_wanted_again(turn: Turn, options: Options) -> bool:
+    """Only a person can tell a refused login from a slow shutdown, so --yes is no answer to this question."""
+    if not (turn.command and options.may_ask):
+        return False
+    try:
+        options.confirm(
+            f"The command for {turn.address} was started {ago(time() - turn.started)}, but the node still runs.\n"
+            "If its machine is shutting down, answer no to wait for it.\nOtherwise, the command now runs again"
+        )
+    except Refused:
+        return False
+    return True

@@ -61,6 +61,8 @@ class RollingRestart:
         state = self._state
         _log.info("rolling restart of %s; done earlier: %s", list(state.order), list(state.restarted))
         try:
+            if state.turn is not None and self._has_gone_down_after_all(state.turn):
+                state.turn.phase = Phase.RESTARTING
             if state.turn is not None and state.turn.phase is not Phase.DRAINING:
                 self._finish_turn(state.turn)
             while state.order:
@@ -72,6 +74,12 @@ class RollingRestart:
         if self.options.checks and (self._has_moved_leadership or self.schedule.last_transfer):
             self._end_on_best_leader()
         state.forget()  # last, or a run after an interrupt would restart all nodes again
+
+    def _has_gone_down_after_all(self, turn: Turn) -> bool:
+        """Whether a command that was to be repeated has taken effect while the user was reading the question."""
+        node = self.reports[turn.address].node
+        is_repeated = turn.phase is Phase.DRAINING and turn.started > 0 and turn.command == self.options.command
+        return is_repeated and node.marker is not None and self._admin.marker_of(node) is None
 
     def _take_turn(self, node: Member, plan: Plan) -> None:
         report = self.reports[node.address]

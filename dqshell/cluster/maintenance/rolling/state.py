@@ -67,6 +67,8 @@ class RunState:
     named           the nodes that the user has named; empty for all
     command         the command with which the first node was restarted; None if that is unknown
     has_ready       the run has a command that checks each node
+    words           see Options; None if they are unknown
+    has_agent       the commands could use an ssh agent
     order           the nodes that are left, in their order
     restarted       the nodes that are done, in their order
     turn            the node in between
@@ -82,6 +84,8 @@ class RunState:
     named: list[str]
     command: str | None = None
     has_ready: bool = False
+    words: list[str] | None = None
+    has_agent: bool = False
     order: list[str] = field(default_factory=list)
     restarted: list[str] = field(default_factory=list)
     turn: Turn | None = None
@@ -100,6 +104,8 @@ class RunState:
             "named": self.named,
             "command": self.command,
             "has_ready": self.has_ready,
+            "words": self.words,
+            "has_agent": self.has_agent,
             "order": self.order,
             "restarted": self.restarted,
             "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase.value},
@@ -139,7 +145,7 @@ def load(members: Sequence[Member]) -> RunState | None:
             raise Refused(f"not done: cannot read {path}: {reason_of(error)}") from None
         raise Refused(
             f"not done: {path} is damaged or from a newer dqshell, so it is unknown which nodes were restarted",
-            advice=f"Undrain any node that `{shell_command('dqshell', 'health')}` shows as drained. "
+            advice=f"On this machine, undrain any node that `{shell_command('dqshell', 'health')}` shows as drained. "
             "Then use --start-over.",
         )
     return state
@@ -225,7 +231,9 @@ def _parse(path: Path, facts: Any) -> RunState:
         path,
         members={int(id): str(address) for id, address in facts["members"].items()},
         named=list(map(str, facts["named"])),
-        command=facts.get("command"),  # earlier versions lack this key, and the next two
+        command=facts.get("command"),  # earlier versions lack this key, and the next four
+        words=None if facts.get("words") is None else list(map(str, facts["words"])),
+        has_agent=bool(facts.get("has_agent")),
         has_ready=bool(facts.get("has_ready")),
         is_given_up=bool(facts.get("is_given_up")),
         order=list(map(str, facts["order"])),
