@@ -304,10 +304,22 @@ class View:
     def on_this_machine(self) -> list[Node]:
         """The member that the product's files here name. If they name none, those with an address of this machine."""
         if address := configured_address(self.product):
-            return [node for node in self._listed if address in (node.address, node.listed_as)]
+            return [node for node in self._listed_at(address) if not self._is_cloned_here(node)]
         # The address of a member behind a tunnel belongs to another network, even if this machine has it, too.
         direct = [node for node in self._listed if node.address not in self.via.routes]
         return [node for node in direct if is_on_this_machine(node.address)]
+
+    def _listed_at(self, address: str) -> list[Node]:
+        return [node for node in self._listed if address in (node.address, node.listed_as)]
+
+    def _is_cloned_here(self, node: Node) -> bool:
+        return self.product is not None and self.runs_elsewhere(node, self.product.data_directory(self.product.home))
+
+    def runs_elsewhere(self, node: Node, directory: str) -> bool:
+        """Whether `directory` is only a copy of this node's. That cannot be told if it is down, or behind a tunnel."""
+        from .clone import is_clone  # few commands need it
+
+        return node.is_online and not self.via.routes and is_clone(directory, node.address)
 
     def _own_node(self) -> Node:
         """The node that `self` stands for. Raises InterfaceError."""
@@ -318,6 +330,11 @@ class View:
             problem = "matches more than one node, because all of these are on this machine"
         elif address := configured_address(self.product):
             problem = f"is {address} by the application's files, which is not a node of this cluster"
+            if self._listed_at(address):
+                raise InterfaceError(
+                    f"{SELF!r} is {address} by the application's files, but that node runs on another machine",
+                    advice="This machine seems to be a clone of that one, and is no member. Nothing was changed.",
+                )
         else:
             problem = "is not a node of this cluster, because none of these is on this machine"
         raise InterfaceError(

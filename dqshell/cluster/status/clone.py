@@ -1,0 +1,62 @@
+"""Recognise a machine that has a copy of a member's files, as after a virtual machine was cloned.
+
+Its files name an address that it does not have, and the original answers there. Two sound setups look the same at
+first: a node behind NAT, and dqshell in a container into which the node's files are mounted.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+from contextlib import suppress
+
+from ...driver.transport.dial import split_address
+from ...errors import ConfigurationError
+from ...system.deadline import Deadline
+from ...system.mounts import mount_of
+from .this_machine import is_on_this_machine
+
+_ESTABLISHED, _LISTENING = "01", "0A"  # states in /proc/net/tcp
+_ARRIVAL = 1.0  # seconds for a connection to come back to this machine
+
+
+def is_clone(directory: str, address: str) -> bool:
+    """Whether the node that answers at `address` runs elsewhere, although `directory` names it. False if in doubt."""
+    if is_on_this_machine(address) or _is_volume_of_container(directory):
+        return False
+    try:
+        return not _is_forwarded_here(*split_address(address))
+    except (ConfigurationError, OSError, UnicodeError):
+        return False
+
+
+def _is_volume_of_container(directory: str) -> bool:
+    if os.path.isdir("/run/systemd/system"):  # a whole machine has booted here
+        return False
+    mount = mount_of(directory)  # a container's root and its temporary files are its own
+    return mount is None or (mount.point not in ("/", "/tmp") and mount.kind != "tmpfs")
+
+
+def _is_forwarded_here(host: str, port: int) -> bool:
+    """Whether connections to this address end on this machine. Raises OSError, also for an unknown host."""
+    socket.getaddrinfo(host, port)
+    states = _socket_states(port)
+    if _LISTENING not in states:
+        return False
+    if _ESTABLISHED in states:  # the other members never connect to a clone
+        return True
+    with socket.create_connection((host, port), _ARRIVAL):  # nor do they stay connected to a spare
+        deadline = Deadline(_ARRIVAL)
+        while deadline.pause(0.05):
+            if _ESTABLISHED in _socket_states(port):
+                return True
+    return False
+
+
+def _socket_states(port: int) -> set[str]:
+    """The states of this machine's TCP sockets that have this port at their own end."""
+    states: set[str] = set()
+    for table in "/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6":
+        with suppress(FileNotFoundError), open(table, encoding="ascii") as lines:
+            states.update(state for _, own, _, state, *_ in map(str.split, lines) if own.endswith(f":{port:04X}"))
+    return states

@@ -1,0 +1,44 @@
+"""Find the data directory of this machine's node, if neither the user nor a product names it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ..storage.names import LOCK
+
+
+def likely_directories(servers: str) -> list[str]:
+    """That of the cluster.yaml in `servers`, and those of running nodes. They may belong to any cluster."""
+    found = list(_locked_directories())
+    if servers.startswith("file://"):
+        found.append(os.path.dirname(os.path.realpath(servers.removeprefix("file://"))))
+    return [directory for directory in dict.fromkeys(found) if names_its_node(directory)]
+
+
+def names_its_node(directory: str) -> bool:
+    return any(os.path.exists(os.path.join(directory, name)) for name in ("info.yaml", "server-info"))
+
+
+def _locked_directories() -> Iterator[str]:
+    """Nodes hold a lock from dqlite 1.16.5 on. Only root can see the files of other users' processes."""
+    try:
+        with open("/proc/locks", encoding="ascii") as lines:
+            pids = {fields[4] for fields in map(str.split, lines) if fields[1] == "FLOCK"}
+    except OSError:
+        return
+    for pid in sorted(pids):
+        with suppress(OSError):
+            # In another network, the same address is another node.
+            if os.path.samefile(f"/proc/{pid}/ns/net", "/proc/thread-self/ns/net"):
+                yield from _locked_by(pid)
+
+
+def _locked_by(pid: str) -> Iterator[str]:
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        link = f"/proc/{pid}/fd/{descriptor}"
+        with suppress(OSError):
+            path = os.readlink(link)
+            if os.path.basename(path) == LOCK and os.path.samefile(link, path):  # a container has its own paths
+                yield os.path.dirname(path)

@@ -1,0 +1,156 @@
+"""Find faults of this machine's node that its answers do not show.
+
+Monitoring runs this every minute, so it reads no segment and no snapshot: only names, sizes, and the small files that
+tell whose directory it is.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from time import time
+
+from ..cluster.status.node import Node, View
+from ..cluster.status.product_health import ProductFindings
+from ..datadir.data_owner import CLUSTER, INFO, Owner, owner_of
+from ..errors import Error, Interrupted
+from ..storage.files import Folder
+from ..storage.names import snapshot_names
+from ..system.atomic_file import explained
+from ..system.mounts import mount_of
+from ..system.shell_command import shell_command
+from ..wording import counted, readable_size
+from .context import Context
+from .local_directories import likely_directories, names_its_node
+
+_SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
+_NEW_FILES = 4  # two segments, and the two files of a snapshot
+_JOINING = 60.0  # seconds that a sound join may take
+
+
+def add_local_faults(findings: ProductFindings, context: Context, view: View, directory: str | None) -> None:
+    """Check the node in `directory`, or else that of the product, or else one that is found. Raises Interrupted."""
+    try:
+        named = _named_directories(view, directory)
+        for path in named or likely_directories(context.chosen.text("servers") or ""):
+            with explained("read", path, sudo=True):
+                _check(findings, view, path, is_named=bool(named))
+    except Interrupted:
+        raise
+    except Error as error:
+        text = f"the node of this machine: {error.message}"
+        if text not in findings.unchecked:  # the search for the causes of an outage may have failed alike
+            findings.unchecked.append(text)
+
+
+def _named_directories(view: View, directory: str | None) -> list[str]:
+    if directory is None:
+        return [path for path in [_directory_of_product(view)] if os.path.isdir(path)]
+    if names_its_node(directory):  # a node that has not joined may have no other files
+        return [directory]
+    if os.path.isfile(directory):  # an archive
+        return []
+    from ..datadir.data_places import find_data  # slow to import
+
+    with find_data([directory]) as places:
+        return [place.path for place in places if place.path]
+
+
+def _directory_of_product(view: View) -> str:
+    product = view.product
+    return product.data_directory(product.home) if product is not None and product.home else ""
+
+
+def _check(findings: ProductFindings, view: View, directory: str, is_named: bool) -> None:
+    owner = owner_of(Folder(directory))
+    node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
+    if not is_named and (node is None or view.via.routes):
+        return
+    if node is not None and view.runs_elsewhere(node, directory):
+        _add_clone(findings, view, node, directory)
+        return
+    subject = f"the node of this machine, {owner.address}," if owner.address else f"the node of {directory}"
+    if owner.address and (node is None or node.role is None):
+        if view.leader_is_confirmed and all(one.is_online for one in view.nodes):
+            findings.warnings.append(f"{subject} is not a member: it was removed, or has not joined yet")
+        return
+    # For a node that is down, datadir/causes.py reads the whole directory.
+    is_inspected = is_named and node is not None and not node.is_online
+    faults = list(_disk_faults(directory, with_space=not is_inspected))
+    if node is not None and node.is_online:
+        faults += _join_faults(view, node, owner, directory)
+    findings.problems += [f"{subject} {fault}" for fault in faults]
+    if not is_inspected:
+        findings.warnings += [f"{subject} {fault}" for fault in _start_faults(directory)]
+
+
+def _add_clone(findings: ProductFindings, view: View, node: Node, directory: str) -> None:
+    fact = f"{directory} belongs to {node.address}, which answers from another machine"
+    if directory == _directory_of_product(view):
+        findings.problems.append(
+            f"this machine seems to be a clone: {fact}. Stop the application on this machine, and install it anew "
+            "before it joins. Do not let it leave the cluster: that would remove the original."
+        )
+    else:  # it may be a backup, or the volume of a node in a container
+        findings.warnings.append(f"{fact} or a container. If this machine is a clone, keep its node stopped")
+
+
+def _disk_faults(directory: str, with_space: bool) -> Iterator[str]:
+    """Yield what keeps the node from storing changes. Each text continues a sentence about the node."""
+    disk, mount = os.statvfs(directory), mount_of(directory)
+    free = disk.f_bavail * disk.f_frsize
+    # Nodes allocate segments in advance, and write a whole snapshot before they delete an old one.
+    snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]
+    needed = 2 * _SEGMENT + max(snapshots, default=0)
+    cure = "Make room on this machine"
+    if mount is not None and mount.is_read_only:
+        fault = f"has a read-only file system at {directory}"
+        cure = "Look for errors of the disk in this machine's kernel log, repair it"
+    elif with_space and disk.f_blocks and free < needed:  # a file system without a limit reports a total of 0
+        fault = f"has a full disk: {directory} has {readable_size(free)} of free space"
+        fault += f", and needs {readable_size(needed)}"
+    elif disk.f_files and disk.f_favail < _NEW_FILES:
+        fault = f"has a full disk: {directory} has {counted(disk.f_favail, 'free inode')}"
+    else:
+        return
+    yield f"{fault}. It may store no more changes, so take no other node down. {cure}, and then restart the node."
+
+
+def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterator[str]:
+    """While the file `join` exists, go-dqlite asks the leader to add the node, which fails if its address is listed."""
+    path = os.path.join(directory, "join")
+    try:
+        age = time() - os.path.getmtime(path)
+    except FileNotFoundError:
+        return
+    if not (view.leader_is_confirmed and owner.id):
+        return
+    if owner.id != node.id:
+        cure = _how_to_make_way(view, node)
+        yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}. {cure}"
+    elif age > _JOINING:
+        yield f"is a member, but still tries to join. On this machine, delete {path}, and restart the node."
+
+
+def _how_to_make_way(view: View, node: Node) -> str:
+    product, name = view.product, view.names().get(node.address, "")
+    if product is not None and (remove := product.remove_command(name, node.address, is_lost=True)):
+        return f"Let it join again after this, once, on another member: {remove}"
+    # By its id, so that a second run cannot remove the new member.
+    remove = shell_command("dqshell", "remove", f"{node.id:x}")
+    return f"It joins when that member is removed. On this machine, run: {remove}"
+
+
+def _start_faults(directory: str) -> Iterator[str]:
+    """A running program does not miss these files, which a full disk may leave empty."""
+    for name in INFO, CLUSTER:
+        if _size(directory, name) == 0:
+            inspect = shell_command("dqshell", "inspect", directory)
+            yield f"may not start again, because its {name} is empty. For the remedy, on this machine run: {inspect}"
+
+
+def _size(directory: str, name: str) -> int | None:
+    with suppress(FileNotFoundError):  # a running node deletes its old snapshots
+        return os.path.getsize(os.path.join(directory, name))
+    return None

@@ -1,0 +1,39 @@
+"""Find the file system on which a directory lies."""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from typing import NamedTuple
+
+from . import small_files
+
+
+class Mount(NamedTuple):
+    """`is_read_only` holds for all processes. statvfs(3) also says so if only we may not write, as in a container or
+    in a unit with ProtectSystem."""
+
+    point: str
+    kind: str
+    is_read_only: bool
+
+
+def mount_of(directory: str) -> Mount | None:
+    """None if the system does not tell. See proc_pid_mountinfo(5)."""
+    with suppress(OSError), open("/proc/self/mountinfo", encoding="utf-8", errors="replace") as lines:
+        wanted = _mount_id(directory)
+        for fields in map(str.split, lines):
+            if fields[0] == wanted:
+                options = fields[-1].split(",")  # after an error, newer ext4 has "emergency_ro" beside "rw"
+                return Mount(fields[4], fields[fields.index("-") + 1], "ro" in options or "emergency_ro" in options)
+    return None
+
+
+def _mount_id(directory: str) -> str:
+    descriptor = os.open(directory, os.O_PATH)
+    try:
+        found = re.search(rb"mnt_id:\s*(\d+)", small_files.read(f"/proc/self/fdinfo/{descriptor}"))
+    finally:
+        os.close(descriptor)
+    return found[1].decode() if found else ""
