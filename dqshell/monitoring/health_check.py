@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ..cluster.leadership.quorum_check import check_all, in_turn
 from ..cluster.leadership.transfer import consequence
+from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.planning import drain_records
 from ..cluster.readiness.write_probe import prove_write
 from ..cluster.status.findings import Findings
@@ -17,13 +18,12 @@ from ..cluster.status.node import View
 from ..cluster.status.observer import Observer
 from ..cluster.status.product_health import ProductFindings
 from ..cluster.status.product_members import add_states
-from ..cluster.status.quorum import DRAINED_WEIGHT
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
-from ..system.shell_command import shell_command
 from .context import Context
 from .examination import add_local_causes, examine
+from .local_node import add_local_faults
 
 
 @dataclass
@@ -87,6 +87,7 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         findings = examine(context, view, reusing.network, request.product_database)
     if request.finds_local_causes:
         add_local_causes(findings, context, view, request.directory)
+    add_local_faults(findings, context, view, request.directory)
 
     write_time: float | None = None
     write_problem = ""
@@ -103,18 +104,8 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         add_states(view, findings.members)
 
     health = Health(view, target.listed, request.max_latency, leaderless, write_problem, proof)
-    health.add(findings.problems, [*findings.warnings, *_not_undrained(view)], findings.names)
+    health.add(findings.problems, [*findings.warnings, *unfinished_maintenance(view.members())], findings.names)
     return Checked(request, view, findings, health, proof, write_time)
-
-
-def _not_undrained(view: View) -> list[str]:
-    """A warning for each node that is back from its maintenance, and that this machine still has on record."""
-    return drain_records.warnings() + [
-        f"{member.address} was drained on this machine, and is back. If its maintenance is over, run: "
-        + shell_command("dqshell", "undrain", member.address)
-        for member in drain_records.marked(view.members())
-        if member.drained and member.online and member.weight != DRAINED_WEIGHT
-    ]
 
 
 def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:

@@ -115,7 +115,7 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
     "--max-latency", type=Kind("MS", MILLISECONDS.parse), help="report a voter that takes longer than this to answer"
 )
 @click.option(
-    "--directory", type=DIRECTORY, help="the local node's data directory, to tell why it is down and when it voted"
+    "--directory", type=DIRECTORY, help="the local node's data directory, to tell its faults and when it voted"
 )
 @click.option(
     "--cluster-label", type=Kind("NAME"), help="with -f prometheus: the label `cluster`  [default: the name after -C]"
@@ -155,6 +155,11 @@ def health(
     of members, members that are offline or evacuated, unfinished upgrades, and certificates. For Kubernetes, it finds a
     stalled watch and an overdue compaction. If the node on this machine is down, its data directory is read to find the
     cause.
+
+    The node on this machine is also checked for a disk that is full or read-only, a join that cannot succeed, and files
+    that were cloned from another machine. Its directory is that of --directory, of the application, or of the
+    cluster.yaml that names the servers. With dqlite 1.16.5 or later, root also finds that of a running program made
+    with go-dqlite. The disks of other machines are not checked.
 
     Examples:
       dqshell health
