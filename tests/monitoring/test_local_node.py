@@ -1,0 +1,74 @@
+"""`health` finds the faults of this machine's node that its answers do not show."""
+
+import os
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.cli.program import within
+from tests.facts import Facts
+from tests.small_disk import small_disk
+
+
+def name_node(directory, id, address):
+    Path(directory, "info.yaml").write_text(f"ID: {id}\nAddress: {address}\n", "ascii")
+    Path(directory, "cluster.yaml").write_text(f"- Address: {address}\n", "ascii")
+
+
+@pytest.fixture
+def disk(cluster, tmp_path):
+    with small_disk(tmp_path / "disk", 20 << 20) as path:
+        name_node(path, cluster.nodes[0].id, cluster.addresses[0])
+        yield path
+
+
+@pytest.mark.parametrize(
+    ("option", "fault"), [("size=1m", "free space"), ("nr_inodes=4", "free inode"), ("ro", "read-only")]
+)
+def test_a_disk_that_takes_no_changes_is_a_problem(cluster, disk, option, fault):
+    by_file = "-s", f"file://{disk}/cluster.yaml"
+    assert within("health", *by_file).code == 0
+    subprocess.run(["mount", "-o", f"remount,{option}", disk], check=True)
+    for words in by_file, ("-q", "-s", cluster.addresses[0], "--directory", str(disk)):
+        done = within("health", *words)
+        assert (done.code, done.stdout) == (6, Facts("degraded", cluster.addresses[0], fault)), done
+    assert "dqlite_healthy 0" in within("health", *by_file, "-f", "prometheus").stdout
+    assert within("health", "-s", cluster.addresses[0]).code == 0
+
+
+@pytest.mark.parametrize("option", ["bind,ro", "size=0,nr_inodes=0"])
+def test_a_disk_without_limits_or_that_only_we_may_not_write_is_sound(disk, option):
+    subprocess.run(["mount", "-o", f"remount,{option}", disk], check=True)
+    assert within("health", "-s", f"file://{disk}/cluster.yaml").code == 0
+
+
+def test_the_disk_under_a_mere_list_of_servers_does_not_matter(disk):
+    (disk / "info.yaml").unlink()
+    subprocess.run(["mount", "-o", "remount,ro", disk], check=True)
+    assert within("health", "-s", f"file://{disk}/cluster.yaml").code == 0
+
+
+def test_a_spare_that_cannot_join_is_removed_as_advised(fresh_cluster, tmp_path):
+    spare = fresh_cluster(1, spares=1)
+    words = "-s", spare.addresses[0], "health", "--directory", str(tmp_path)
+    name_node(tmp_path, spare.nodes[1].id, spare.addresses[1])
+    (tmp_path / "join").touch()
+    assert within(*words).code == 0, "it has joined this moment"
+    os.utime(tmp_path / "join", (0, 0))
+    assert within(*words).stdout == Facts("degraded", "still tries to join")
+
+    name_node(tmp_path, 4711, spare.addresses[1])
+    done = within(*words, "-q")
+    assert (done.code, done.stdout) == (6, Facts("cannot join")), done
+    assert within(*shlex.split(done.stdout.partition("run: dqshell")[2]), "--yes").code == 0
+    assert within(*words).stdout == Facts("green", "is not a member")
+
+
+@pytest.mark.servers(since="1.16.5")
+def test_the_directory_of_a_running_node_is_found(fresh_cluster):
+    [node] = fresh_cluster(1).nodes
+    name_node(node.home, node.id, node.address)
+    Path(node.home, "cluster.yaml").write_bytes(b"")
+    assert within("-s", node.address, "health").stdout == Facts("green", "cluster.yaml is empty", node.home)
