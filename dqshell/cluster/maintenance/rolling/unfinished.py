@@ -17,6 +17,7 @@ from .state import RunState, is_running, readable
 
 def unfinished_maintenance(members: Members) -> Iterator[str]:
     """Yield a warning for a rolling restart that has stopped, and for each other drained node that is back."""
+    yield from drain_records.warnings()
     state = readable(members)
     in_turn = ""
     # A run that would start over is not advised, because it would restart nodes a second time.
