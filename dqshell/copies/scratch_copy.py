@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import marshal
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from io import FileIO
+from itertools import islice
 from typing import Any
 
 from ..datadir.page_file import PageFile, scratch_database
@@ -20,10 +21,10 @@ from ..storage.source import ByteSource
 from ..system.atomic_file import scratch_file, scratch_space
 from ..system.interrupts import look
 from ..system.progress import ReportProgress
-from ..wire.rows import Page
+from ..wire.rows import Form, Page, compiled
 from .dump import CopyOptions, fetch
 
-_PAGE_BYTES = 1 << 18  # in one page of rows
+_PAGE_BYTES = 1 << 16  # in one page of rows
 _PAGE_ROWS = 1000
 
 
@@ -59,7 +60,6 @@ def scratch_copy(
             _merge(ByteSource(wal), PageFile(file))
         with _reading():
             skip_unknown(connection)
-        connection.text_factory = _as_a_server_sends_it
         yield CopyReader(connection)
 
 
@@ -82,14 +82,47 @@ class CopyReader:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
+        self._module = compiled()
+        connection.text_factory = bytearray if self._module else _as_a_server_sends_it
 
     def run(self, sql: str, params: Any = ()) -> Result:
         with _reading():
             cursor = self._connection.execute(sql, params)
-        result = Result(None)
+        if self._module:
+            result: Result = _CompiledResult(cursor, self._module)
+        else:
+            result = Result(None)
+            result.pages = _pages(cursor)
         result.columns = [name for name, *_ in cursor.description or ()]
-        result.pages = _pages(cursor)
         return result
+
+
+class _CompiledResult(Result):
+    """The compiled module encodes the rows as a server would, and then decodes or writes them as it does a server's."""
+
+    def __init__(self, cursor: sqlite3.Cursor, module: Any) -> None:
+        super().__init__(None)
+        self._cursor = cursor
+        self._module = module
+        self._width = len(cursor.description or ())
+        self.pages = map(self._decode, iter(self._next_body, None))
+
+    def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
+        yield from islice(self.pages, 1)  # the first row of a file has rules of its own
+        while body := self._next_body():
+            shape = form()
+            text = self._module.write(body, 0, self._width, shape) if shape else None
+            yield self._decode(body) if text is None else text
+
+    def _next_body(self) -> bytes | None:
+        look()
+        with _reading():
+            body: bytes | None = self._module.encode(self._cursor, _PAGE_BYTES)
+        return body
+
+    def _decode(self, body: bytes) -> Page:
+        page: Page = self._module.decode(body, 0, self._width)
+        return page
 
 
 def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:

@@ -100,13 +100,14 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     is_utf_8 = True
     is_unambiguous = True
     columns = names or result.columns or []
+    is_list = settings.mode == "list"  # it has neither quotes nor escapes, so its cells must be seen one by one
     try:
         renderer.columns(columns)
-        for page in whole.pages(result, renderer.form):
+        for page in whole.pages(result, lambda: None if is_list else renderer.form()):
             look()
             is_utf_8 = is_utf_8 and _is_utf_8(page)
-            if settings.mode == "list":  # it has neither quotes nor escapes
-                is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator, len(columns))
+            if is_list:
+                is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator)
             if isinstance(page, str):
                 renderer.text(page)
             else:
@@ -124,19 +125,18 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
         tell("some texts contain a separator, a line end or a quote; to read them back, use -f csv instead of list")
 
 
-def _is_unambiguous(page: str | Page, separator: str, columns: int) -> bool:
+def _is_unambiguous(page: str | Page, separator: str) -> bool:
     """Whether the cells of these rows can be told apart without quotes."""
-    if isinstance(page, str):  # rows that the compiled module has joined already
-        return '"' not in page and page.count(separator) == page.count("\n") * (columns - 1)
     texts = "".join(_texts(page))
     return not any(mark in texts for mark in (separator, "\n", '"'))
 
 
 def _is_utf_8(page: str | Page) -> bool:
     try:
-        return all(text.isascii() or text.encode() for text in _texts(page))
+        "".join(_texts(page)).encode()
     except UnicodeEncodeError:
         return False
+    return True
 
 
 def _texts(page: str | Page) -> list[str]:

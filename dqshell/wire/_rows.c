@@ -6,6 +6,8 @@
      decode(body, at, columns)        a list of tuples; None for a malformed body
      write(body, at, columns, form)   the text of all rows; None for a malformed body, and for text that is not UTF-8 in a
                                       format that has to be
+     encode(rows, size)               a body without names, as a server would send it, with the next tuples from an iterator
+                                      until it has `size` bytes; None if there are no more. Texts are given as bytearrays
 
    `body` is that of the response, whose last word is the end marker; `at` is where the first row begins. A row is a header
    with 4 bits of type for each column, padded to whole words, and then its values (see values.py).
@@ -545,7 +547,96 @@ static PyObject *write_rows(PyObject *module, PyObject *arguments)
     Py_RETURN_NONE;
 }
 
+static void put_word(text *out, uint64_t word)
+{
+    word = htole64(word);
+    put(out, (const char *)&word, sizeof word);
+}
+
+/* Write data, and zeros up to `padded` bytes, which are at most 8 more. */
+static void put_padded(text *out, const char *data, size_t size, size_t padded)
+{
+    put(out, data, size);
+    put_word(out, 0);
+    if (!out->broken)
+        out->size -= size + 8 - padded;
+}
+
+/* Write a value as it is on the wire. Returns its type, or 0 with an exception set. */
+static int put_encoded(text *out, PyObject *cell)
+{
+    if (PyLong_CheckExact(cell)) {
+        long long number = PyLong_AsLongLong(cell);
+        put_word(out, (uint64_t)number);
+        return number == -1 && PyErr_Occurred() ? 0 : INTEGER;
+    }
+    if (PyByteArray_CheckExact(cell)) {
+        const char *data = PyByteArray_AsString(cell);
+        size_t size = strnlen(data, (size_t)PyByteArray_Size(cell));
+        put_padded(out, data, size, (size + 8) & ~(size_t)7);
+        return TEXT;
+    }
+    if (PyFloat_CheckExact(cell)) {
+        double number = PyFloat_AsDouble(cell);
+        uint64_t word;
+        memcpy(&word, &number, sizeof word);
+        put_word(out, word);
+        return FLOAT;
+    }
+    if (cell == Py_None) {
+        put_word(out, 0);
+        return NIL;
+    }
+    char *data;
+    Py_ssize_t size;
+    if (PyBytes_AsStringAndSize(cell, &data, &size) < 0)
+        return 0;
+    put_word(out, (uint64_t)size);
+    put_padded(out, data, (size_t)size, ((size_t)size + 7) & ~(size_t)7);
+    return BLOB;
+}
+
+/* Returns 0 if an exception is set, or `out` is broken. */
+static int put_encoded_row(text *out, PyObject *row)
+{
+    Py_ssize_t columns = PyTuple_Size(row);
+    size_t header = out->size;
+    for (Py_ssize_t column = 0; column < columns; column += 16)
+        put_word(out, 0);
+    for (Py_ssize_t column = 0; column < columns; column++) {
+        int type = put_encoded(out, PyTuple_GetItem(row, column));
+        if (!type || out->broken)
+            return 0;
+        out->data[header + (size_t)column / 2] |= (char)(type << (column % 2 * 4));
+    }
+    return columns >= 0;
+}
+
+static PyObject *encode(PyObject *module, PyObject *arguments)
+{
+    PyObject *source, *iterator, *row, *body = NULL;
+    Py_ssize_t size;
+    (void)module;
+    if (!PyArg_ParseTuple(arguments, "On", &source, &size) || !(iterator = PyObject_GetIter(source)))
+        return NULL;
+    text out = {NULL, 0, 0, 0};
+    int is_sound = 1;
+    while (is_sound && out.size < (size_t)size && (row = PyIter_Next(iterator))) {
+        is_sound = put_encoded_row(&out, row);
+        Py_DECREF(row);
+    }
+    Py_DECREF(iterator);
+    put_word(&out, 0); /* in place of the end marker */
+    if (out.broken && !PyErr_Occurred())
+        PyErr_NoMemory();
+    if (!PyErr_Occurred())
+        body = out.size > 8 ? PyBytes_FromStringAndSize(out.data, (Py_ssize_t)out.size) : Py_NewRef(Py_None);
+    PyMem_Free(out.data);
+    return body;
+}
+
 static PyMethodDef methods[] = {
+    {"encode", encode, METH_VARARGS, "Make a body of tuples."},
     {"decode", decode, METH_VARARGS, "Make tuples of the rows in a body."},
     {"write", write_rows, METH_VARARGS, "Make text of the rows in a body."},
     {NULL, NULL, 0, NULL},

@@ -23,6 +23,7 @@ GOALS = {
     "insert": [(manner, "ratio", "<=", 1) for manner in ("autocommit", "transaction", "session")],
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
     "csv": [("dqshell / drain only", "", "<=", 1.2)],
+    "export": [(f"{table},", "ratio", "<=", 1) for table in ("big", "short")],
     "round_trips": [
         ("SELECT  ", "", "<=", 5.5),
         ("INSERT  ", "", "<=", 4.5),

@@ -32,6 +32,8 @@ chance = random.Random(1)
 made = 0
 for seed in range(int(sys.argv[3])):
     rows = [[chance.choice(VALUES) for _ in range(3)] for _ in range(chance.randint(1, 5))]
+    given = [tuple(bytearray(cell.encode()) if isinstance(cell, str) else cell for cell in row) for row in rows]
+    assert _rows.encode(given, 1 << 20)[:-8] == naive.encode(["a", "b", "c"], rows)[32:-8]
     body = bytearray(naive.encode(["a", "b", "c"], rows))
     for _ in range(chance.randint(0, 4)):
         body[chance.randrange(32, len(body) - 8)] = chance.choice([0, 1, 3, 4, 0x44, 0x7F, 0xFF, chance.randrange(256)])
