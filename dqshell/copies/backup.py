@@ -34,6 +34,7 @@ from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from .companions import logs_of, manifest_of
+from .compressed import compress
 from .dump import CopyOptions, fetch, no_database
 
 if TYPE_CHECKING:
@@ -54,7 +55,7 @@ class Manifest:
     node: str  # the address of the node that it came from
     role: str  # the node's role: "leader", "voter", ...
     time: str  # when it was requested (UTC, ISO 8601)
-    size: int  # in bytes
+    size: int  # in bytes; of a compressed backup, as it is stored
     sha256: str  # in hex
     dqshell: str  # the version of dqshell
 
@@ -80,10 +81,11 @@ def publish(
     role: str,
     at: float,
 ) -> Manifest:
-    """Write the manifest of a backup into `manifest_file`, and give both files their names.
+    """Compress a backup if its name says so, write its manifest, and give both files their names.
 
     `at` is the time of the backup, in seconds since 1970. Raises Error; then neither has a name.
     """
+    compress(main, progress)
     size, digest = _size_and_digest(main.partial, progress)
     time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
     manifest = Manifest(database, node, role, time, size, digest, __version__)
@@ -278,9 +280,9 @@ def has_manifest(path: str) -> bool:
     return True
 
 
-def verify(path: str, progress: ReportProgress, notice: Notice = str) -> Manifest:
+def verify(path: str, progress: ReportProgress, notice: Notice = str, plain: str = "") -> Manifest:
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
-    wrong."""
+    wrong. `plain`: the path of its content, if it is compressed."""
     manifest = read_manifest(path)
     size, digest = _size_and_digest(path, progress)
     if (size, digest) != (manifest.size, manifest.sha256):
@@ -297,7 +299,7 @@ def verify(path: str, progress: ReportProgress, notice: Notice = str) -> Manifes
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):
             advice = "Move that file away to get the backup as it was made."
             raise Error(f"{path} is not the original backup: SQLite would apply {log} to it", advice=advice)
-    verdict = check_file(path, progress)
+    verdict = check_file(plain or path, progress)
     verdict.refuse_damage(path)
     for line in verdict.notices(path):
         notice(line)

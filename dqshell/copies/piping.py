@@ -13,6 +13,7 @@ from ..errors import Error
 from ..storage.header import MAGIC
 from ..storage.source import PIECE
 from ..system.atomic_file import explained, scratch_directory, scratch_space
+from ..system.compression import is_compressed
 from ..system.environment import OutputFailed, Reader
 from ..system.interrupts import look
 from ..system.progress import ReportProgress
@@ -33,13 +34,15 @@ def open_pipe(path: str) -> BinaryIO:
 
 
 def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) -> None:
-    """Store the SQLite file that comes from a stream. Raises Error."""
+    """Store the SQLite file that comes from a stream, as it is: plain or compressed. Raises Error."""
     with explained("read", name):
         piece = stream.read(len(MAGIC))
     if not piece:
         raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
-    if piece != MAGIC:
-        raise Error(f"{name} is not an SQLite database", advice="If it is compressed, unpack it first, as with zcat.")
+    if piece != MAGIC and not is_compressed(piece):
+        raise Error(
+            f"{name} is not an SQLite database", advice="If it is compressed, unpack it first, as with zstdcat."
+        )
     with scratch_space(), open(path, "xb") as file:
         while piece:
             look()

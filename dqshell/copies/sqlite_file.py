@@ -55,16 +55,16 @@ class SqliteFile:
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
-    `piped_from`: the name of the pipe, if `path` is only a copy of what came through it.
+    `piped_from`: the name of a pipe or a compressed file, if `path` is only a copy of what came out of it.
 
     It is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """
 
-    def __init__(self, path: str, progress: ReportProgress, piped_from: str = "") -> None:
+    def __init__(self, path: str, progress: ReportProgress, piped_from: str = "", origin: str = "-") -> None:
         self.path = path
         self.name = name = piped_from or path
         self.is_piped = bool(piped_from)
-        self.origin = "-" if piped_from else os.path.realpath(path)
+        self.origin = origin if piped_from else os.path.realpath(path)
         self._connection = _open(path, name)
         self.size = 0
         # Its WAL may lie where we cannot look: before the pipe, or beside another hard link.

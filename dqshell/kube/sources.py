@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from time import localtime, strftime, time
 from typing import NamedTuple
 
+from ..copies.compressed import is_sqlite_file
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import scratch_database
@@ -17,7 +18,7 @@ from ..errors import ConfigurationError, InterfaceError
 from ..past.changes import INSERT
 from ..past.history import history
 from ..past.log import Log, open_newest
-from ..past.opened import FileNode, is_sqlite_file, open_file, open_moment, session_on
+from ..past.opened import FileNode, open_file, open_moment, session_on
 from ..past.selection import during, entry_of, estimate_notice
 from ..past.times import read_time
 from ..system.atomic_file import scratch_error

@@ -9,6 +9,7 @@ from typing import IO, TYPE_CHECKING
 
 from ..errors import Error, InterfaceError, reason_of
 from ..render.settings import Settings
+from ..system import compression
 from ..system.environment import Writer
 from ..system.interrupts import wait_for_end
 
@@ -121,14 +122,11 @@ class OutputFile:
         return Error(f"cannot write {self.path}: {reason_of(error)}")
 
 
-_COMPRESSED = ("gz", "bz2", "xz", "zip")
-
-
 def kind_of(path: str) -> tuple[str, str]:
     """The ending that says the format of a file, and the one that says how it is packed: xlsx, gz, ...; "" for none."""
     name, _, ending = os.path.basename(path).lower().rpartition(".")
     packed = ""
-    if name and ending in _COMPRESSED:
+    if name and ending in compression.ENDINGS:
         packed = ending
         name, _, ending = name.rpartition(".")
     if not name:
@@ -139,45 +137,10 @@ def kind_of(path: str) -> tuple[str, str]:
 
 
 def packer(path: str, file: IO[bytes]) -> IO[bytes]:
-    """A file whose content is packed into `file` as the name says, or `file` itself. Closing it leaves `file` open."""
-    _, packed = kind_of(path)
-    if packed == "gz":
-        from gzip import GzipFile
-
-        return GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)  # type: ignore[return-value]
-    if packed == "bz2":
-        from bz2 import BZ2File
-
-        return BZ2File(file, "wb")
-    if packed == "xz":
-        from lzma import LZMAFile
-
-        return LZMAFile(file, "wb")
-    if packed == "zip":
-        return _open_zip_member(file, os.path.basename(path)[:-4])
-    if packed == "xlsx":
-        return _open_zip_member(file, _SHEET, _PARTS)
-    return file
-
-
-def _open_zip_member(file: IO[bytes], name: str, others: dict[str, str] | None = None) -> IO[bytes]:
-    """A member of a new zip archive with `others`, which is complete when the member is closed."""
-    from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
-
-    archive = ZipFile(file, "w", ZIP_DEFLATED)
-    for other, text in (others or {}).items():
-        archive.writestr(other, text)
-    member = ZipInfo(name)
-    member.compress_type = ZIP_DEFLATED
-    member.external_attr = 0o644 << 16  # the upper half holds the permissions of Unix
-    opened = archive.open(member, "w", force_zip64=True)  # its size is not known yet
-
-    class ZipMember(BufferedWriter):
-        def close(self) -> None:
-            super().close()
-            archive.close()
-
-    return ZipMember(opened, _BUFFER_SIZE)
+    """As `compression.compressing`, and also for a workbook."""
+    if kind_of(path)[1] == "xlsx":
+        return compression.new_zip_member(file, _SHEET, _PARTS)
+    return compression.compressing(path, file)
 
 
 # In the properties of a workbook. Programs that save it again put their own name there.

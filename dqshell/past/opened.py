@@ -6,10 +6,11 @@ import os
 import sqlite3
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
+from ..copies.compressed import unpacked
 from ..datadir import soundness
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import open_database, scratch_database
@@ -18,7 +19,7 @@ from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError
 from ..sqltext.schema import SchemaObject
-from ..storage.header import COUNTER, MAGIC, database_size
+from ..storage.header import COUNTER, database_size
 from ..storage.source import PIECE
 from ..system.interrupts import forget, look, note
 from ..system.progress import ReportProgress
@@ -37,17 +38,6 @@ _ROWS = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_ROWS = 20
 _STEPS = 20_000  # of SQLite's machine between two looks for an interrupt
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
-
-
-def is_sqlite_file(path: str) -> bool:
-    """Whether this is an SQLite database with any content."""
-    try:
-        if not os.path.isfile(path):
-            return False
-        with open(path, "rb") as file:
-            return file.read(len(MAGIC)) == MAGIC
-    except OSError:
-        return False
 
 
 def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
@@ -91,8 +81,12 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 
 @contextmanager
 def open_file(path: str, address: str) -> Iterator[FileNode]:
-    """Yield a node that serves an SQLite file as it is. Raises Error."""
-    with open(path, "rb", buffering=0) as file, closing(open_database(path)) as connection:
+    """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error."""
+    with ExitStack() as stack:
+        with unpacked(path, str) as plain:  # a copy has no name afterwards, so even kill -9 leaves nothing of it
+            file = stack.enter_context(open(plain, "rb", buffering=0))
+            options = "mode=ro" if plain == path else "mode=ro&immutable=1"
+            connection = stack.enter_context(closing(open_database(plain, options)))
         try:
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:

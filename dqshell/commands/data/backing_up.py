@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ...cluster.status.lookup import find_node
 from ...copies.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
+from ...copies.compressed import unpacked
 from ...copies.dump import CopyOptions
 from ...copies.obstacles import ONLY_A_PART, find_obstacle, tables_in
 from ...copies.piping import scratch_path, send
@@ -18,6 +19,8 @@ from ...copies.unfinished import is_incomplete, staged_among
 from ...datadir.soundness import check_file
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
+from ...system.atomic_file import MachineError
+from ...system.compression import ending_of
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.result import Result
@@ -49,7 +52,7 @@ def make(call: Call, database: str, path: str, node: str | None, directory: str 
     else:
         copy = copy_to(path)
         call.show(Result.record(f"{path}: {_describe(copy.manifest)}", file=path, **asdict(copy.manifest)))
-        _warn_unless_restorable(console, path, path)
+        _look_at_file(console, path)
     for line in copy.caveats:
         console.caveat(line)
     for loss in copy.losses:
@@ -83,6 +86,16 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy]) -> _Copy:
     return copy
 
 
+def _look_at_file(console: Console, path: str) -> None:
+    if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
+        console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
+    try:
+        with unpacked(path, console.progress) as plain:
+            _warn_unless_restorable(console, plain, path)
+    except MachineError as error:
+        console.caveat(f"whether {path} can be restored is not known: {error.message}")
+
+
 def _warn_of_staged_tables(console: Console, path: str, name: str) -> None:
     tables = tables_in(path)
     if staged_among(tables) and not is_incomplete(tables):
@@ -112,10 +125,11 @@ def verify_file(console: Console, path: str) -> Result:
             advice=f"To check a backup from a pipe, run: {dry_run}",
         )
     unchecked: list[str] = []
-    manifest = verify(path, console.progress, unchecked.append)
-    if is_incomplete(tables_in(path)):
-        raise Error(f"{path} is unchanged, but {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice)
-    _warn_of_staged_tables(console, path, path)
+    with unpacked(path, console.progress) as plain:
+        manifest = verify(path, console.progress, unchecked.append, plain)
+        if is_incomplete(tables_in(plain)):
+            raise Error(f"{path} is unchanged, but {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice)
+        _warn_of_staged_tables(console, plain, path)
     state = "unchanged, and undamaged as far as it was checked" if unchecked else "unchanged and undamaged"
     for line in unchecked:
         console.notice(line)

@@ -66,6 +66,8 @@ def backup(
     because a follower can lag behind. With --verify, an existing backup is checked instead: the exit code is 1 if FILE
     was changed, is damaged, or has only a part of an unfinished restore.
 
+    A FILE that ends in .gz, .bz2, .xz or .zip is compressed. Every command that reads a backup unpacks it in $TMPDIR.
+
     If FILE is -, the backup goes to standard output once it is whole and checked. It has no FILE.json then, and needs
     room in $TMPDIR.
 
@@ -75,7 +77,8 @@ def backup(
 
     Examples:
       dqshell backup library library.db
-      dqshell backup library - | gzip > library.db.gz
+      dqshell backup library library.db.gz
+      dqshell backup library - | zstd > library.db.zst
       dqshell backup library library.db --directory /var/lib/app/data
       dqshell backup library before.db --directory /var/lib/app/data --at 02:10
       dqshell backup --verify library.db
@@ -108,8 +111,8 @@ def backup(
 def restore(call: Call, *words: str, force: bool, clean_up: bool, dry_run: bool) -> Result:
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
-    FILE may be a backup or any other SQLite file, or - for standard input, and is checked first. A database that
-    already has tables is replaced only with --force.
+    FILE may be a backup or any other SQLite file, also a compressed one, or - for standard input. It is checked first.
+    A database that already has tables is replaced only with --force.
 
     A small file is restored in one transaction, and other writers wait for it. A large file is loaded beside the old
     tables, and takes their place in one transaction. So the database has its old content or the new one, however the
@@ -118,7 +121,7 @@ def restore(call: Call, *words: str, force: bool, clean_up: bool, dry_run: bool)
     Examples:
       dqshell restore library.db library
       dqshell restore --force --dry-run library.db library
-      zcat library.db.gz | dqshell restore --force --yes - library
+      zstdcat library.db.zst | dqshell restore --force --yes - library
     """
     from . import restoring
 

@@ -11,6 +11,7 @@ from time import gmtime, strftime
 from ...cluster.readiness.application import wait_after_restore
 from ...copies import backup, piping, restore
 from ...copies.companions import manifest_of
+from ...copies.compressed import unpacked
 from ...copies.obstacles import check_restorable
 from ...copies.sqlite_file import SqliteFile
 from ...copies.unfinished import restore_command
@@ -120,12 +121,15 @@ def _open(call: Call, file: str) -> SqliteFile:
     console = call.console
     if file == "-" or (os.path.exists(file) and Path(file).is_fifo()):
         return _receive(call, file)
-    if backup.has_manifest(file):
-        backup.verify(file, console.progress)
-    elif os.path.lexists(manifest_of(file)):
-        console.caveat(f"{manifest_of(file)} is not the manifest of a backup, so {file} is not compared with it")
-    check_restorable(file)
-    return SqliteFile(file, console.progress)
+    with unpacked(file, console.progress) as plain:
+        if backup.has_manifest(file):
+            backup.verify(file, console.progress, plain=plain)
+        elif os.path.lexists(manifest_of(file)):
+            console.caveat(f"{manifest_of(file)} is not the manifest of a backup, so {file} is not compared with it")
+        check_restorable(plain, file)
+        if plain == file:
+            return SqliteFile(file, console.progress)
+        return SqliteFile(plain, console.progress, piped_from=file, origin=os.path.realpath(file))
 
 
 def _receive(call: Call, file: str) -> SqliteFile:
@@ -140,8 +144,9 @@ def _receive(call: Call, file: str) -> SqliteFile:
     pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
     with pipe as stream, piping.scratch_path() as path:
         piping.receive(stream, name, path, console.progress)
-        check_restorable(path, name)
-        return SqliteFile(path, console.progress, piped_from=name)
+        with unpacked(path, console.progress, name) as plain:
+            check_restorable(plain, name)
+            return SqliteFile(plain, console.progress, piped_from=name)
 
 
 def _warn_of_kubernetes(console: Console, session: Session) -> None:

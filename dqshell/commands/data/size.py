@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import click
 
+from ...copies.compressed import is_sqlite_file
 from ...errors import InterfaceError
-from ...past.opened import is_sqlite_file, session_on
+from ...past.opened import session_on
 from ...sql.executor import check_reads
 from ...system.shell_command import shell_command
 from ..framework.call import Call

@@ -8,6 +8,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from time import localtime, strftime
 
+from ...copies.compressed import is_sqlite_file
 from ...datadir.data_owner import why_running
 from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder
@@ -18,7 +19,7 @@ from ...output.steps import show_steps
 from ...past.lines import lines_of
 from ...past.log import Log, open_newest
 from ...past.log_writer import Amendment
-from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
+from ...past.opened import FileNode, open_file, open_moment
 from ...past.selection import during, entry_of, estimate_notice
 from ...system.shell_command import shell_command
 from ..framework.dot_command import DotCommandSpec, Shell

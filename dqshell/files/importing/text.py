@@ -16,6 +16,7 @@ from zipfile import BadZipFile, ZipFile
 from ...driver import Listener
 from ...errors import InterfaceError, reason_of
 from ...sql.script_file import wide_encoding
+from ...system import compression
 from ...system.shell_command import shell_command
 from .records import Readable
 from .source import ImportSource
@@ -34,8 +35,6 @@ _KINDS = (
     (b"7z\xbc\xaf\x27\x1c", "an archive of 7-Zip", "Unpack it first."),
     (b"Rar!", "an archive of RAR", "Unpack it first."),
 )
-# The first bytes of compressed files, and the modules that open them.
-_COMPRESSED = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
 _WEB_PAGES = (b"<!doctype html", b"<html", b"<?xml", b"<table")
 _MOST = 1 << 18  # bytes that are read at once
 
@@ -96,10 +95,10 @@ def unpacked(source: ImportSource) -> Peeked:
             )
     if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
-    for beginning, module in _COMPRESSED:
+    for beginning, module in compression.STREAMS:
         if head.startswith(beginning):
             return Peeked(_Unpacked(name, import_module(module).open(peeked)))
-    if head.startswith(b"PK\x03\x04"):
+    if head.startswith(compression.ZIP):
         return Peeked(_Unpacked(name, _only_member(source)))
     return peeked
 

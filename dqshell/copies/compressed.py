@@ -1,0 +1,83 @@
+"""Compress a backup, and unpack one for SQLite. Readers go by the content, since a plain backup may have any name."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Generator, Iterator
+from contextlib import closing, contextmanager, suppress
+from shutil import copyfileobj
+from tempfile import TemporaryFile
+
+from ..errors import Error
+from ..storage.header import MAGIC
+from ..storage.source import PIECE
+from ..system import compression
+from ..system.atomic_file import AtomicFile, explained, scratch_space
+from ..system.interrupts import look
+from ..system.progress import ReportProgress
+from .piping import scratch_path
+
+
+def compress(backup: AtomicFile, progress: ReportProgress) -> None:
+    """Replace the content of a whole backup, if its name asks for that. Raises Error."""
+    if compression.ending_of(backup.path) not in compression.ENDINGS:
+        return
+    with explained("write", backup.path), TemporaryFile(dir=os.path.dirname(backup.path) or ".") as packed:
+        with open(backup.partial, "rb") as plain, compression.compressing(backup.path, packed) as packer:
+            while piece := plain.read(PIECE):
+                look()
+                packer.write(piece)
+                progress(f"compressing {backup.path}: {plain.tell() >> 20} MiB")
+        packed.seek(0)
+        with open(backup.partial, "wb") as file:
+            copyfileobj(packed, file)
+
+
+def is_sqlite_file(path: str) -> bool:
+    """Whether this is an SQLite database with any content, plain or compressed."""
+    head = _head_of(path)
+    if compression.is_compressed(head):
+        with suppress(Error), closing(_content_of(path, path)) as pieces:
+            head = next(pieces)
+    return head == MAGIC
+
+
+@contextmanager
+def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[str]:
+    """Yield the path of a temporary file with the database, or `path` itself if that is not compressed.
+
+    `name`: what messages call it, if not by its path. Raises Error.
+    """
+    if not compression.is_compressed(_head_of(path)):
+        yield path
+        return
+    name = name or path
+    with scratch_path() as plain:
+        with closing(_content_of(path, name)) as pieces, scratch_space(), open(plain, "xb") as file:
+            if next(pieces) != MAGIC:
+                raise Error(f"{name} is compressed, but what it contains is not an SQLite database")
+            file.write(MAGIC)
+            for piece in pieces:
+                look()
+                file.write(piece)
+                progress(f"unpacking {name}: {file.tell() >> 20} MiB")
+        yield plain
+
+
+def _head_of(path: str) -> bytes:
+    """Empty if it cannot be read, which whoever opens it reports."""
+    if os.path.isfile(path):
+        with suppress(OSError), open(path, "rb") as file:
+            return file.read(len(MAGIC))
+    return b""
+
+
+def _content_of(path: str, name: str) -> Generator[bytes]:
+    """Yield the first bytes, and then the rest in pieces. At the end, the checksum is compared. Raises Error."""
+    try:
+        with open(path, "rb") as file, compression.unpacking(file) as content:
+            yield content.read(len(MAGIC))
+            while piece := content.read(PIECE):
+                yield piece
+    except Exception as reason:  # each library has its own errors
+        raise Error(f"{name} cannot be unpacked: {reason}") from None

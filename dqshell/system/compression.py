@@ -1,0 +1,83 @@
+"""Compress a file as its name says, and unpack one by its content. Each library is imported only when it is used."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from importlib import import_module
+from io import BufferedWriter
+from typing import IO
+
+ENDINGS = ("gz", "bz2", "xz", "zip")
+
+# The first bytes of compressed files, and the modules that open them.
+STREAMS = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
+ZIP = b"PK\x03\x04"
+
+_BUFFER_SIZE = 1 << 16
+
+
+def ending_of(path: str) -> str:
+    return os.path.splitext(path)[1][1:].lower()
+
+
+def compressing(path: str, file: IO[bytes]) -> IO[bytes]:
+    """A file whose content is packed into `file` as the name says, or `file` itself. Closing it leaves `file` open."""
+    ending = ending_of(path)
+    if ending == "gz":
+        from gzip import GzipFile
+
+        return GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)  # type: ignore[return-value]
+    if ending == "bz2":
+        from bz2 import BZ2File
+
+        return BZ2File(file, "wb")
+    if ending == "xz":
+        from lzma import LZMAFile
+
+        return LZMAFile(file, "wb")
+    if ending == "zip":
+        return new_zip_member(file, os.path.basename(path)[:-4], {})
+    return file
+
+
+def new_zip_member(file: IO[bytes], name: str, others: Mapping[str, str]) -> IO[bytes]:
+    """A member of a new zip archive with `others`, which is complete when the member is closed."""
+    from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
+
+    archive = ZipFile(file, "w", ZIP_DEFLATED)
+    for other, text in others.items():
+        archive.writestr(other, text)
+    member = ZipInfo(name)
+    member.compress_type = ZIP_DEFLATED
+    member.external_attr = 0o644 << 16  # the upper half holds the permissions of Unix
+    opened = archive.open(member, "w", force_zip64=True)  # its size is not known yet
+
+    class ZipMember(BufferedWriter):
+        def close(self) -> None:
+            super().close()
+            archive.close()
+
+    return ZipMember(opened, _BUFFER_SIZE)
+
+
+def is_compressed(head: bytes) -> bool:
+    """Whether a file that begins with these bytes is for `unpacking`."""
+    return head.startswith(ZIP) or any(head.startswith(beginning) for beginning, _ in STREAMS)
+
+
+def unpacking(file: IO[bytes]) -> IO[bytes]:
+    """The content of a compressed file, or of the only member of a zip archive. Each library raises its own errors."""
+    head = os.pread(file.fileno(), 8, 0)
+    for beginning, module in STREAMS:
+        if head.startswith(beginning):
+            content: IO[bytes] = import_module(module).open(file)
+            return content
+    from zipfile import ZipFile
+
+    archive = ZipFile(file)
+    # macOS adds a folder with the attributes of the files.
+    names = [name for name in archive.namelist() if not (name.endswith("/") or name.startswith("__MACOSX/"))]
+    if len(names) != 1:
+        raise ValueError(f"it is a zip archive with {len(names)} files in it")
+    return archive.open(names[0])
