@@ -118,6 +118,8 @@ def _mending(path: str, directory: str) -> str | None:
         return None
     for step, owner in owners.items():
         if owner == 0 and len(step) > len(ours[0]):
+            if os.path.islink(step):  # it leads out of the user's folder
+                return None
             # Only root's files change: ~/.local also has those of the user's containers.
             top = min(step, directory, key=len)
             command = exact_command("sudo", "chown", "-R", "--from=root", f"{user}:{os.getegid()}", f"{top}/")

@@ -181,6 +181,14 @@ def test_commands_that_can_go_on_name_the_remedy(home, cluster, monkeypatch, wor
         assert drain_records.warnings() == []
 
 
+def test_nobody_is_advised_to_take_over_what_a_link_leads_to(home):
+    with public() as shared:
+        (home / ".local").symlink_to(shared)
+        with as_another_user(), pytest.raises(Error) as raised:
+            store()
+    assert "chown" not in raised.value.advice
+
+
 def test_root_takes_commands_from_the_callers_file_only_if_it_is_named(home):
     write(home, ".config/dqshell/config.toml", "[shell]\nstartup = '.timer on'\npager = 'more'\nkeys = 'vi'\n")
     preferences = Preferences({"HOME": str(home)})
