@@ -332,11 +332,7 @@ def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
 
 def _may_run_commands(path: str, variables: Mapping[str, str]) -> bool:
     """Whether `startup` and `pager` are taken from this file. They can run any program."""
-    if CONFIG in variables:  # the user has asked for this very file
-        return True
-    if path == locate(variables):
-        return not directories.is_of_caller(path)
-    return path == SYSTEM_FILE  # and not that of a container or a disk below DQSHELL_ROOT
+    return path in (locate(variables), SYSTEM_FILE)  # and not that of a container or a disk below DQSHELL_ROOT
 
 
 class StartupCommand(NamedTuple):
@@ -362,7 +358,7 @@ class Preferences(ChosenSettings):
             for file in configuration.files:
                 if not _may_run_commands(file.path, variables) and file.drop_commands():
                     self.notices.append(
-                        f"startup and pager in {file.path} are ignored, because it is another user's file. "
+                        f"startup and pager in {file.path} are ignored, because it is not this machine's file. "
                         f"To use them, name it in {CONFIG}."
                     )
                 self.notices += file.messages()[:1]

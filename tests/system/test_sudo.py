@@ -27,7 +27,6 @@ from dqshell.system import directories
 from tests.cli.program import within
 from tests.config.machines import as_another_user, public, write
 from tests.conftest import STEADY_LATENCY_MS
-from tests.facts import Facts
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
@@ -189,9 +188,7 @@ def test_nobody_is_advised_to_take_over_what_a_link_leads_to(home):
     assert "chown" not in raised.value.advice
 
 
-def test_root_takes_commands_from_the_callers_file_only_if_it_is_named(home):
+def test_all_settings_of_the_caller_hold(home):
     write(home, ".config/dqshell/config.toml", "[shell]\nstartup = '.timer on'\npager = 'more'\nkeys = 'vi'\n")
     preferences = Preferences({"HOME": str(home)})
-    assert (preferences.startup(""), preferences["pager"], preferences["keys"]) == ([], None, "vi")
-    assert preferences.notices == [Facts("ignored", "DQSHELL_CONFIG")]
-    assert Preferences({"DQSHELL_CONFIG": f"{home}/.config/dqshell/config.toml"})["pager"] == "more"
+    assert (preferences.startup("")[0].text, preferences["pager"], preferences["keys"]) == (".timer on", "more", "vi")
