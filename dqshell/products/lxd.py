@@ -170,6 +170,7 @@ class _Family(Product):
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
         # The other members answer "Not leader" to this command. They pass all others on that we suggest.
+        # `incus admin` takes --quiet for its own option, so there the user is still asked.
         command = tool_command(*self.admin, "cluster", "remove-raft-node", "--quiet", address)
         return f"To remove it, {self.how_to_run(command, f'the leader {leader}')}"
 
