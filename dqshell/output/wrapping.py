@@ -27,7 +27,8 @@ _WORDS = r"(?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
 # The names of other programs may be ordinary words, so they count only where a command can begin.
 _KNOWN_PROGRAM = rf"(?:^|(?<=`)|(?<=: ))(?:sudo|{'|'.join(PROGRAMS)})"
 _ANY_PROGRAM = r"(?:(?<=Run: )|(?<=, run: )|(?<=and run: )|(?<=[Rr]un `))[\w/]+"
-_COMMAND = rf"(?:\bdqshell|(?P<other>{_KNOWN_PROGRAM}|{_ANY_PROGRAM})) {_WORDS}"
+_SUDO_DQSHELL = r"\bsudo (?:-u \S+ |\S+=\S* )*\S*dqshell"
+_COMMAND = rf"(?:\bdqshell|(?P<other>{_SUDO_DQSHELL}|{_KNOWN_PROGRAM}|{_ANY_PROGRAM})) {_WORDS}"
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL
 
 

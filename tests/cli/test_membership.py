@@ -157,6 +157,7 @@ def test_a_node_that_was_in_no_cluster_before_keeps_its_id_to_itself(fresh_clust
     assert (told.code, roles(cluster)[node.address]) == (0, "voter"), told
 
 
+@pytest.mark.slow
 def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -91,3 +91,7 @@ def test_an_anonymous_report_has_no_variables(monkeypatch: pytest.MonkeyPatch) -
 def test_a_terminal_shows_a_command_on_one_line(command: str) -> None:
     for text in f"First of all, run `{command}`, and then wait.", f"First of all, run: {command}":
         assert command in between_words(text, 30)
+
+
+def test_sudo_stays_with_dqshell_in_the_middle_of_a_sentence() -> None:
+    assert "sudo A=b dqshell kube top" in between_words("It is slow; sudo A=b dqshell kube top says why.", 25)

@@ -3,6 +3,7 @@
 import re
 from pathlib import Path
 
+from dqshell.system.shell_command import Sudo
 from tests.cli.program import within
 from tests.config.machines import MICROK8S, cluster_yaml, write
 from tests.conftest import LATENCY_MS, running_sandbox
@@ -11,7 +12,9 @@ PAGE = Path(__file__).parents[2] / "docs/guides/applications.md"
 COMMAND = "$ sudo dqshell -C microk8s health\n"
 
 
-def test_the_manual_shows_the_health_of_a_broken_microk8s(launcher, tmp_path):
+def test_the_manual_shows_the_health_of_a_broken_microk8s(launcher, tmp_path, monkeypatch):
+    sudo = Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))  # the real one would also pass on the variables of this test
+    monkeypatch.setattr("dqshell.commands.framework.kept_sudo.typed_sudo", lambda _: sudo)
     shown = PAGE.read_text("utf-8").partition(COMMAND)[2].partition("```")[0]
     with running_sandbox(3, LATENCY_MS, launcher, tls=True) as sandbox:
         here = sandbox.nodes[0]
@@ -28,7 +31,7 @@ def test_the_manual_shows_the_health_of_a_broken_microk8s(launcher, tmp_path):
         sandbox.stop(1)
         sandbox.kill(2)
 
-        done = within("-C", "microk8s", "health", DQSHELL_ROOT=str(tmp_path))
+        done = within("-C", "microk8s", "health", SUDO_COMMAND="dqshell", DQSHELL_ROOT=str(tmp_path))
         shown = re.sub(r"[\d.]+(\d):19001", lambda match: sandbox.addresses[int(match[1]) - 1], shown)
         assert (" ".join(done.stdout.split()), done.code) == (" ".join(shown.split()), 3)
 
