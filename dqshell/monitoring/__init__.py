@@ -3,7 +3,7 @@
     node_table    the table of `nodes`
     health_check  gathers what `health` judges, and shows the verdict
     examination   looks beyond the answers of the nodes: into a product's tables, and at this machine
-    local_node    what is cheap to know about this machine's node; `local_directories` finds its files
+    local_node    what is cheap to know about this machine's node
     metrics       the same for Prometheus
     report        the page for a ticket; `anonymous` takes addresses and paths out of it
     watch         follows the cluster; `screen` takes over the terminal, and `on_event` runs commands

@@ -8,24 +8,18 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from contextlib import suppress
 from time import time
 
 from ..cluster.status.node import Node, View
 from ..cluster.status.product_health import ProductFindings
-from ..datadir.data_owner import CLUSTER, INFO, Owner, owner_of
+from ..datadir.data_owner import Owner
+from ..datadir.disk import disk_faults, emptied_files
+from ..datadir.local_directories import likely_directories, names_its_node, owner_at
 from ..errors import Error, Interrupted
-from ..storage.files import Folder
-from ..storage.names import snapshot_names
 from ..system.atomic_file import explained
-from ..system.mounts import mount_of
 from ..system.shell_command import shell_command
-from ..wording import counted, readable_size
 from .context import Context
-from .local_directories import likely_directories, names_its_node
 
-_SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
-_NEW_FILES = 4  # two segments, and the two files of a snapshot
 _JOINING = 60.0  # seconds that a sound join may take
 
 
@@ -63,26 +57,36 @@ def _directory_of_product(view: View) -> str:
 
 
 def _check(findings: ProductFindings, view: View, directory: str, is_named: bool) -> None:
-    owner = owner_of(Folder(directory))
+    owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
     if not is_named and (node is None or view.via.routes):
         return
     if node is not None and view.runs_elsewhere(node, directory):
         _add_clone(findings, view, node, directory)
         return
-    subject = f"the node of this machine, {owner.address}," if owner.address else f"the node of {directory}"
     if owner.address and (node is None or node.role is None):
         if view.leader_is_confirmed and all(one.is_online for one in view.nodes):
-            findings.warnings.append(f"{subject} is not a member: it was removed, or has not joined yet")
+            findings.warnings.append(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined")
         return
+    _add_faults(findings, view, node, owner, directory, is_named)
+
+
+def _subject(owner: Owner, directory: str) -> str:
+    return f"the node of this machine, {owner.address}," if owner.address else f"the node of {directory}"
+
+
+def _add_faults(
+    findings: ProductFindings, view: View, node: Node | None, owner: Owner, directory: str, is_named: bool
+) -> None:
+    subject = _subject(owner, directory)
     # For a node that is down, datadir/causes.py reads the whole directory.
     is_inspected = is_named and node is not None and not node.is_online
-    faults = list(_disk_faults(directory, with_space=not is_inspected))
+    faults = list(disk_faults(directory, with_space=not is_inspected))
     if node is not None and node.is_online:
         faults += _join_faults(view, node, owner, directory)
     findings.problems += [f"{subject} {fault}" for fault in faults]
     if not is_inspected:
-        findings.warnings += [f"{subject} {fault}" for fault in _start_faults(directory)]
+        findings.warnings += [f"{subject} {fault}" for fault in emptied_files(directory)]
 
 
 def _add_clone(findings: ProductFindings, view: View, node: Node, directory: str) -> None:
@@ -94,27 +98,6 @@ def _add_clone(findings: ProductFindings, view: View, node: Node, directory: str
         )
     else:  # it may be a backup, or the volume of a node in a container
         findings.warnings.append(f"{fact} or a container. If this machine is a clone, keep its node stopped")
-
-
-def _disk_faults(directory: str, with_space: bool) -> Iterator[str]:
-    """Yield what keeps the node from storing changes. Each text continues a sentence about the node."""
-    disk, mount = os.statvfs(directory), mount_of(directory)
-    free = disk.f_bavail * disk.f_frsize
-    # Nodes allocate segments in advance, and write a whole snapshot before they delete an old one.
-    snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]
-    needed = 2 * _SEGMENT + max(snapshots, default=0)
-    cure = "Make room on this machine"
-    if mount is not None and mount.is_read_only:
-        fault = f"has a read-only file system at {directory}"
-        cure = "Look for errors of the disk in this machine's kernel log, repair it"
-    elif with_space and disk.f_blocks and free < needed:  # a file system without a limit reports a total of 0
-        fault = f"has a full disk: {directory} has {readable_size(free)} of free space"
-        fault += f", and needs {readable_size(needed)}"
-    elif disk.f_files and disk.f_favail < _NEW_FILES:
-        fault = f"has a full disk: {directory} has {counted(disk.f_favail, 'free inode')}"
-    else:
-        return
-    yield f"{fault}. It may store no more changes, so take no other node down. {cure}, and then restart the node."
 
 
 def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterator[str]:
@@ -140,17 +123,3 @@ def _how_to_make_way(view: View, node: Node) -> str:
     # By its id, so that a second run cannot remove the new member.
     remove = shell_command("dqshell", "remove", f"{node.id:x}")
     return f"It joins when that member is removed. On this machine, run: {remove}"
-
-
-def _start_faults(directory: str) -> Iterator[str]:
-    """A running program does not miss these files, which a full disk may leave empty."""
-    for name in INFO, CLUSTER:
-        if _size(directory, name) == 0:
-            inspect = shell_command("dqshell", "inspect", directory)
-            yield f"may not start again, because its {name} is empty. For the remedy, on this machine run: {inspect}"
-
-
-def _size(directory: str, name: str) -> int | None:
-    with suppress(FileNotFoundError):  # a running node deletes its old snapshots
-        return os.path.getsize(os.path.join(directory, name))
-    return None

@@ -20,6 +20,7 @@ OPTIONS = {
 
 # The beginnings of the names of definitions that the search finds for too many commands.
 NOT_OPTIONS_OF_COMMANDS = (
+    "cluster.maintenance.rolling.unfinished._SUDO_WITH_AGENT",  # of sudo
     "commands.framework.catalog._ENTRIES",  # the list of commands
     "commands.framework.options.sqlite3_options",  # belongs to the parser of SQL commands
     "commands.kube.export._to_etcd",  # of etcd and the API server

@@ -14,6 +14,8 @@ from .command import AGENT
 from .resume import why_not_go_on
 from .state import RunState, is_running, readable
 
+_SUDO_WITH_AGENT = f"sudo --preserve-env={AGENT}"
+
 
 def unfinished_maintenance(members: Members) -> Iterator[str]:
     """Yield a warning for a rolling restart that has stopped, and for each other drained node that is back."""
@@ -45,5 +47,5 @@ def _how_to_continue(state: RunState) -> str:
             text += " It had a check for readiness, which you must add again."
     command = shell_command("dqshell", "rolling-restart", *words, *state.named)
     if state.has_agent and command.startswith("sudo "):
-        command = f"sudo --preserve-env={AGENT} {command.removeprefix('sudo ')}"
+        command = _SUDO_WITH_AGENT + command.removeprefix("sudo")
     return f"{text} To continue it on this machine, run: {command}"

@@ -6,7 +6,9 @@ import os
 from collections.abc import Iterator
 from contextlib import suppress
 
+from ..storage.files import Folder
 from ..storage.names import LOCK
+from .data_owner import INFO, Owner, owner_of
 
 
 def likely_directories(servers: str) -> list[str]:
@@ -18,7 +20,11 @@ def likely_directories(servers: str) -> list[str]:
 
 
 def names_its_node(directory: str) -> bool:
-    return any(os.path.exists(os.path.join(directory, name)) for name in ("info.yaml", "server-info"))
+    return any(os.path.exists(os.path.join(directory, name)) for name in (INFO, "server-info"))
+
+
+def owner_at(directory: str) -> Owner:
+    return owner_of(Folder(directory))
 
 
 def _locked_directories() -> Iterator[str]:

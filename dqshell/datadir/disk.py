@@ -1,0 +1,51 @@
+"""Check whether a node's disk takes its changes, by the names and sizes of files alone."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ..storage.names import snapshot_names
+from ..system.mounts import mount_of
+from ..system.shell_command import shell_command
+from ..wording import counted, readable_size
+from .data_owner import CLUSTER, INFO
+
+_SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
+_NEW_FILES = 4  # two segments, and the two files of a snapshot
+
+
+def disk_faults(directory: str, with_space: bool) -> Iterator[str]:
+    """Yield what keeps the node from storing changes. Each text continues a sentence about the node."""
+    disk, mount = os.statvfs(directory), mount_of(directory)
+    free = disk.f_bavail * disk.f_frsize
+    # Nodes allocate segments in advance, and write a whole snapshot before they delete an old one.
+    snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]
+    needed = 2 * _SEGMENT + max(snapshots, default=0)
+    cure = "Make room on this machine"
+    if mount is not None and mount.is_read_only:
+        fault = f"has a read-only file system at {directory}"
+        cure = "Look for errors of the disk in this machine's kernel log, repair it"
+    elif with_space and disk.f_blocks and free < needed:  # a file system without a limit reports a total of 0
+        fault = f"has a full disk: {directory} has {readable_size(free)} of free space"
+        fault += f", and needs {readable_size(needed)}"
+    elif disk.f_files and disk.f_favail < _NEW_FILES:
+        fault = f"has a full disk: {directory} has {counted(disk.f_favail, 'free inode')}"
+    else:
+        return
+    yield f"{fault}. It may store no more changes, so take no other node down. {cure}, and then restart the node."
+
+
+def emptied_files(directory: str) -> Iterator[str]:
+    """A running program does not miss these files, which a full disk may leave empty."""
+    for name in INFO, CLUSTER:
+        if _size(directory, name) == 0:
+            inspect = shell_command("dqshell", "inspect", directory)
+            yield f"may not start again, because its {name} is empty. For the remedy, on this machine run: {inspect}"
+
+
+def _size(directory: str, name: str) -> int | None:
+    with suppress(FileNotFoundError):  # a running node deletes its old snapshots
+        return os.path.getsize(os.path.join(directory, name))
+    return None
