@@ -110,15 +110,20 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
 
 
 def _run(call: Call, operator: Operator, rolling: RollingRestart, before: Members) -> None:
-    finished = (NodeState.DONE_EARLIER, NodeState.LEFT_OUT)
-    count = sum(report.state not in finished for report in rolling.reports.values())
-    operator.console.confirm(f"Restart {counted(count, 'node')}")
+    operator.console.confirm(_question(rolling))
     try:
         rolling.run()
     except (Error, Cancelled):
         operator.console.waiting("")
         call.show(_node_rows(operator, rolling, before, None))
         raise
+
+
+def _question(rolling: RollingRestart) -> str:
+    """A node whose restart an earlier run has asked for is not counted, because it is not restarted again."""
+    if count := len(rolling.schedule.drains):
+        return f"Restart {counted(count, 'node')}"
+    return "Finish the rolling restart, without another restart"
 
 
 def _database(call: Call, operator: Operator) -> str:
@@ -196,6 +201,8 @@ def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) 
             operator.tell(f"   {step}")
     if rolling.schedule.last_transfer is not None:
         operator.tell(f"in the end, {rolling.schedule.last_transfer}")
+    if not rolling.schedule.drains:
+        return
     restart = "the command restarts it" if rolling.options.command else "you restart it"
     back = "back, and the command of --ready succeeds" if rolling.options.ready else "back"
     operator.tell(f"each node is drained, {restart}, and it is undrained when it is {back}")
