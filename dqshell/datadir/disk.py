@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 from ..storage.names import snapshot_names
@@ -16,13 +16,17 @@ _SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
 _NEW_FILES = 4  # two segments, and the two files of a snapshot
 
 
+def space_needed(snapshot_sizes: Iterable[int]) -> int:
+    """Nodes allocate segments in advance, and write a whole snapshot before they delete an old one."""
+    return 2 * _SEGMENT + max(snapshot_sizes, default=0)
+
+
 def disk_faults(directory: str, with_space: bool) -> Iterator[str]:
     """Yield what keeps the node from storing changes. Each text continues a sentence about the node."""
     disk, mount = os.statvfs(directory), mount_of(directory)
     free = disk.f_bavail * disk.f_frsize
-    # Nodes allocate segments in advance, and write a whole snapshot before they delete an old one.
     snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]
-    needed = 2 * _SEGMENT + max(snapshots, default=0)
+    needed = space_needed(snapshots)
     cure = "Make room on this machine"
     if mount is not None and mount.is_read_only:
         fault = f"has a read-only file system at {directory}"

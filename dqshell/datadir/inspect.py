@@ -26,8 +26,7 @@ from .data_places import DataPlace
 from .database_copies import Copies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
-
-_SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
+from .disk import space_needed
 
 
 @dataclass
@@ -166,8 +165,7 @@ def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
     """Yield a note if the disk is too full for the node to continue."""
     disk = os.statvfs(directory.path)
     free = disk.f_bavail * disk.f_frsize
-    # Nodes allocate segments in advance, and write a whole snapshot before they delete an old one.
-    needed = 2 * _SEGMENT + max([snapshot.size for snapshot in directory.snapshots], default=0)
+    needed = space_needed(snapshot.size for snapshot in directory.snapshots)
     if free < needed:
         finding = Finding("", "full", f"the disk has {readable_size(free)} of free space")
         yield Diagnosis(finding, f"The node needs {readable_size(needed)} to continue.", "Make room before it starts.")
