@@ -1,8 +1,8 @@
 """Restore a large file: load it in batches beside the old tables, and then swap both in one transaction.
 
 Until the swap, programs use the old content, and a restore that stops has changed nothing of it. If there is no room
-for both, the caller saves the old content, and the first transaction drops it. The rows are staged even then, so a
-program finds no table at all rather than a half-filled one.
+for both, or the user wants it so, the caller saves the old content, and the first transaction drops it. The rows are
+staged even then, so a program finds no table at all rather than a half-filled one.
 
 The session needs commit tokens. They settle a COMMIT without an answer, so each batch is applied exactly once.
 """
@@ -14,7 +14,9 @@ from functools import partial
 
 from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
+from ..sqltext.quoting import fold
 from ..system.log import Logger
+from .filling import SharedBatch
 from .loading import Loading
 from .staging import Staging
 from .unfinished import UNFINISHED, how_to_clean_up, restore_command
@@ -87,10 +89,15 @@ class Batches:
 
     def _load(self) -> None:
         _log.info("committed the empty tables, whose names begin with %s", self._staging.prefix)
+        # Small tables share transactions. After each that creates an index, all connections read the schema again.
+        shared = SharedBatch(self._session)
+        sizes = {}
         for table in self._source.stored_tables:
-            self._loading.filling.copy(table.name, table.columns, self._staging.prefix)
+            sizes[fold(table.name)] = self._loading.filling.stage(table, self._staging.prefix, shared)
         for index in self._late:
-            self._session.commit(partial(self._loading.make, index.sql, self._staging.definition(index)), again=True)
+            create = partial(self._loading.make, index.sql, self._staging.definition(index))
+            shared.add(create, sizes[fold(index.table)])
+        shared.flush()
 
     def _swap(self) -> None:
         self._session.progress("swapping the old tables for the new ones")

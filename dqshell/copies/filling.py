@@ -2,18 +2,46 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 
 from ..driver.bulk.batch import MAX_PARAMS, Row
-from ..driver.bulk.insert import Bulk
+from ..driver.bulk.insert import ROWS, SIZE, Bulk
+from ..driver.bulk.pack import size_of
 from ..sqltext.statement import Statement
 from ..system.progress import Throttle
 from .contents import Contents
 from .restoring_session import RestoringSession
+from .sqlite_file import StoredTable
 
 _WIDE_ROWS = 50  # in a batch, if each has more than MAX_PARAMS values
+_PAGE = 4096  # bytes that even the smallest table or index adds to a commit
+
+
+class SharedBatch:
+    """Collects small pieces of work, and commits as many together as fit into a batch. Methods raise Error."""
+
+    def __init__(self, session: RestoringSession) -> None:
+        self._session = session
+        self._pieces: list[Callable[[], None]] = []
+        self._size = 0
+
+    def add(self, piece: Callable[[], None], size: int) -> None:
+        """Add work that writes about so many bytes. It is repeated if its transaction is lost."""
+        if self._size + size > SIZE:
+            self.flush()
+        self._pieces.append(piece)
+        self._size += size
+
+    def flush(self) -> None:
+        if self._pieces:
+            self._session.commit(self._run, again=True)
+        self._pieces, self._size = [], 0
+
+    def _run(self) -> None:
+        for piece in self._pieces:
+            piece()
 
 
 class Filling:
@@ -30,12 +58,32 @@ class Filling:
         self._encoding = encoding
         self._throttle = Throttle()
 
-    def copy(self, table: str, columns: Sequence[str], prefix: str = "") -> None:
-        """Add the rows of a table, whose name has this `prefix` in the database. Raises Error."""
+    def copy(self, table: str, columns: Sequence[str]) -> None:
+        """Add the rows of a table. Raises Error."""
+        self._insert(table, columns, "", self._rows(table, columns))
+
+    def stage(self, table: StoredTable, prefix: str, shared: SharedBatch) -> int:
+        """Add the rows of a table whose name has this `prefix`: with the `shared` batch if they fit. Raises Error.
+
+        Returns how many bytes of a batch they count for, at most a whole one.
+        """
+        insert = partial(self._insert, table.name, table.columns, prefix)
+        rows = self._rows(table.name, table.columns)
+        first, size = [], _PAGE
+        for row in rows:
+            first.append(row)
+            size += max(size_of(row), SIZE // ROWS)  # which also limits the number of rows
+            if size >= SIZE:
+                insert(chain(first, rows))
+                return SIZE
+        if first:
+            shared.add(partial(insert, first), size)
+        return size
+
+    def _insert(self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row]) -> None:
         around = self._contents.insert(table, columns, self._encoding, prefix)
-        rows = self._rows(table, columns)
         if len(columns) > MAX_PARAMS:
-            self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), rows)
+            self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), iter(rows))
             return
         bulk = Bulk(self._session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
         for row in rows:

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from ..driver import Result, Session, Value
+from ..driver.quirks.declared_types import SchemaQuery
 from ..driver.sessions.atomic import Atomic
 from ..driver.sessions.exactly_once.token import TABLE
 from ..driver.sessions.retry_rule import Attempts
@@ -35,7 +36,7 @@ class RestoringSession:
     def __init__(self, session: Session) -> None:
         self.progress: ReportProgress = str
         self.database = session.database
-        self.schema = SchemaReader(lambda sql, params: session.run(sql, params).fetchall())
+        self.schema = SchemaReader(lambda sql, params: session.run(SchemaQuery(sql), params).fetchall())
         self.retry_rule, self.load = session.retry_rule, session.load
         self._session = session
         session.declared.unguarded = True
@@ -106,7 +107,7 @@ class RestoringSession:
     def content(self) -> list[str]:
         """The names of those that no restore has staged."""
         names = [item.name for item in self.objects()]
-        staged = staged_among(names)
+        staged = set(staged_among(names))
         return [name for name in names if name not in staged]
 
     def drop(self, objects: Sequence[SchemaObject]) -> None:

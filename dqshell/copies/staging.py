@@ -13,7 +13,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ..driver import Value
+from ..driver.quirks.declared_types import SchemaQuery
 from ..driver.sessions.exactly_once.token import TABLE
+from ..errors import Error
 from ..sqltext.quoting import fold, folded_name, quoted, unquoted
 from ..sqltext.schema import SchemaObject
 from ..sqltext.statement import Statement
@@ -66,6 +68,9 @@ class Staging:
     def rename(self, items: Collection[SchemaObject]) -> None:
         """Give the staged objects the names and the SQL of these `items`, and add the virtual tables among them."""
         self._session.run(f"DROP TABLE {self.marker}")  # this also makes all other connections read the schema again
+        # sqlite_master has no index, so each search for a name would read all of it.
+        places = SchemaQuery("SELECT name, rowid FROM sqlite_master WHERE type <> 'trigger'")
+        rowids = {row[0]: row[1] for row in self._session.run(places).fetchall()}
         self._session.set("PRAGMA writable_schema=ON")
         self._edit(
             "UPDATE sqlite_master SET name = ? || substr(name, ?), tbl_name = substr(tbl_name, ?) WHERE name GLOB ?",
@@ -75,9 +80,11 @@ class Staging:
             values = [item.name, item.table, item.sql]
             if item.is_virtual:
                 self._edit("INSERT INTO sqlite_master VALUES ('table', ?, ?, 0, ?)", values)
+            elif self.prefix + item.name not in rowids:
+                raise Error(f"another client has dropped the {item.kind} {self.prefix}{item.name}")
             else:
-                update = "UPDATE sqlite_master SET name = ?, tbl_name = ?, sql = ? WHERE name = ?"
-                self._edit(update, [*values, self.prefix + item.name])
+                update = "UPDATE sqlite_master SET name = ?, tbl_name = ?, sql = ? WHERE rowid = ?"
+                self._edit(update, [*values, rowids[self.prefix + item.name]])
         # A schema that SQLite cannot read would crash every node once it is committed. So the leader reads it now.
         self._session.set("PRAGMA writable_schema=RESET")
         self._session.value("SELECT count(*) FROM sqlite_master")

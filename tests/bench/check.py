@@ -63,6 +63,7 @@ GOALS = {
         *[("250 MB: longest pause", "ratio", "<=", 1.15), ("250 MB: time of backup", "ratio", "<=", 1.5)] * 2,
     ],
     "restore": [(f"{shape},", "ratio", "<=", 1.5) for shape in ("wide", "narrow", "many", "index")],
+    "many_tables": [(f"{count} tables", "ratio", "<=", 3) for count in (300, 3000)],
     "growth": [
         ("ten times the size", "at most", "<=", 15),
         ("  4,000 damaged segments", "", "<=", 2),  # seconds; work that is slow for each item still grows evenly

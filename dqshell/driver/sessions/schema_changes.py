@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...errors import TransactionLost
+from ..quirks.declared_types import SchemaQuery
 from ..quirks.releases import CRASHES_ON_DUMP
 from ..quirks.shrinking import SHAPE, Shape, next_unvacuumed_version
 from .retry_rule import Attempts
@@ -23,7 +24,7 @@ def keeping_copies_safe(session: Session) -> Iterator[None]:
     was_safe = _is_at_stake(session)
     yield
     if was_safe:
-        [row] = session.run(SHAPE).fetchall()
+        [row] = session.run(SchemaQuery(SHAPE)).fetchall()
         if not Shape.from_row(row).was_never_vacuumed:
             session.run(f"PRAGMA schema_version={next_unvacuumed_version(row)}")
 
@@ -31,7 +32,7 @@ def keeping_copies_safe(session: Session) -> Iterator[None]:
 def _is_at_stake(session: Session) -> bool:
     if not session.kind.may(CRASHES_ON_DUMP):
         return False
-    return Shape.from_row(session.run(SHAPE).fetchall()[0]).was_never_vacuumed
+    return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0]).was_never_vacuumed
 
 
 def change_schema(session: Session, sql: str) -> None:

@@ -1,0 +1,59 @@
+"""The node's CPU time for `restore --force` of many small tables: in batches, beside that in one transaction.
+
+Run it by `./dev bench many_tables [COUNT...]`. The files are just above and below 16 MiB, unless the tables alone need
+more. SQLite reads all of sqlite_schema for each CREATE and DROP, so neither way is linear, but the ratio must hold.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import sys
+import tempfile
+from contextlib import closing
+from pathlib import Path
+from unittest.mock import patch
+
+from dqshell.copies import restore
+from dqshell.sandbox.local import Sandbox
+from tests.cli.program import within
+
+TABLE = """CREATE TABLE t{0}(id INTEGER PRIMARY KEY, name TEXT, note TEXT, ok BOOLEAN, at DATETIME);
+    CREATE INDEX i{0} ON t{0}(name); INSERT INTO t{0}(name) VALUES ('a');"""
+
+
+def make(file: Path, tables: int, pages: int) -> None:
+    with closing(sqlite3.connect(file)) as made:
+        made.executescript(f"BEGIN; {''.join(map(TABLE.format, range(tables)))} CREATE TABLE pad(v);")
+        [(used,)] = made.execute("PRAGMA page_count")
+        made.executemany("INSERT INTO pad VALUES (zeroblob(4000))", [()] * (pages - used))
+        made.commit()
+
+
+def cpu_time(sandbox: Sandbox) -> float:
+    fields = Path(f"/proc/{sandbox._running_node(1)[1]}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def cost(sandbox: Sandbox, file: Path, *, in_batches: bool) -> float:
+    before = cpu_time(sandbox)
+    with patch.object(restore, "LARGEST", 0 if in_batches else sys.maxsize):
+        done = within("-s", sandbox.addresses[0], "restore", "--force", "--yes", str(file), "bench")
+    assert done.code == 0, done
+    return cpu_time(sandbox) - before
+
+
+def main(*counts: str) -> None:
+    for count in map(int, counts or ("300", "3000")):
+        with tempfile.TemporaryDirectory() as files, Sandbox.private(1) as sandbox:
+            below, above = Path(files, "below.db"), Path(files, "above.db")
+            make(below, count, 4000)
+            make(above, count, 4200)
+            cost(sandbox, below, in_batches=False)  # so that both have tables to drop
+            once, batches = cost(sandbox, below, in_batches=False), cost(sandbox, above, in_batches=True)
+        times = f"{batches:.1f} s, in one transaction {once:.1f} s"
+        print(f"{count} tables: {times}, ratio {batches / once:.2f}", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
