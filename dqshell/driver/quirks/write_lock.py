@@ -34,6 +34,11 @@ def take_write_lock(leader: Connection, seconds: float, then: Sequence[str] = ()
     _repeat(leader, partial(leader.exec, script), seconds, _SHORT_PAUSE)
 
 
+def write_when_unlocked(leader: Connection, write: Callable[[], object], seconds: float) -> None:
+    """Repeat a single write for so long while it raises Busy."""
+    _repeat(leader, write, seconds, _SHORT_PAUSE)
+
+
 def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause: float) -> _T:
     deadline = Deadline(seconds)
     while True:

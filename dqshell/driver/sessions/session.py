@@ -171,6 +171,11 @@ class Session:
         self._end_once()
         self._begin_once(on)
 
+    @property
+    def tokens(self) -> ExactlyOnce | None:
+        """What adds the commit tokens, while they are on. Only for dqshell's own commands."""
+        return self._once
+
     def _begin_once(self, on: bool) -> None:
         self._once = self._state.look_back = None
         if on and not self.readonly:  # a read-only session has nothing to settle

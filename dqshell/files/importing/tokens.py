@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ...driver import Session
-from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS
+from ...driver.sessions.exactly_once.token import CREATE_FOR_LOAD, TABLE, TABLE_EXISTS, TABLE_IS_OF_LOAD, end_session
 from ...errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
 from .table import ask, drop_if_empty
 
@@ -21,12 +21,12 @@ class Tokens:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._are_ours = False  # we have turned them on, not the user
-        self._table_is_ours = False  # their table did not exist before
 
     def __enter__(self) -> None:
         if not self._session.exactly_once:
-            self._table_is_ours = self._session.is_missing() or not ask(self._session, TABLE_EXISTS)
             self._session.exactly_once = self._are_ours = True
+            if self._session.tokens is not None:  # a read-only session has none
+                self._session.tokens.create = CREATE_FOR_LOAD
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         is_unknown = isinstance(error, Error) and error.outcome is Outcome.UNKNOWN
@@ -37,6 +37,18 @@ class Tokens:
             limits.wait = limits.busy = limits.statement = _AT_MOST
         with suppress(Error, Cancelled):  # the progress of the import must still be reported
             self._session.connect()
-            self._session.exactly_once = False
-            if self._table_is_ours and ask(self._session, TABLE_EXISTS):
-                drop_if_empty(self._session, f"main.{TABLE}")  # if it has rows, another session uses it
+            self._clean_up()
+
+    def _clean_up(self) -> None:
+        session, tokens = self._session, self._session.tokens
+        if tokens is None or session.transaction.in_progress:
+            return
+        row = tokens.release()
+        session.exactly_once = False
+        if not row and not ask(session, TABLE_IS_OF_LOAD):
+            return
+        with session.atomic(write=True):  # which waits for other writers as long as each batch did
+            if ask(session, TABLE_EXISTS):
+                session.run(end_session(row))
+            if ask(session, TABLE_IS_OF_LOAD):
+                drop_if_empty(session, f"main.{TABLE}")  # if it has rows, another session uses it

@@ -23,11 +23,18 @@ KEPT_DAYS = 30  # days after which unused rows are deleted
 
 # WITHOUT ROWID leaves last_insert_rowid() unchanged. Times are Unix times by the leader's clock. `applied` is 1 if the
 # transaction `sequence` was applied, 0 if its number was claimed, and NULL if it was claimed after the row had gone.
-CREATE = (
-    f"CREATE TABLE IF NOT EXISTS main.{TABLE} (id TEXT PRIMARY KEY, sequence INTEGER NOT NULL, applied INTEGER, "
+_COLUMNS = (
+    "(id TEXT PRIMARY KEY, sequence INTEGER NOT NULL, applied INTEGER, "
     "claims INTEGER NOT NULL, client TEXT NOT NULL, begun INTEGER NOT NULL, used INTEGER NOT NULL) WITHOUT ROWID"
 )
+CREATE = f"CREATE TABLE IF NOT EXISTS main.{TABLE} {_COLUMNS}"
 TABLE_EXISTS = f"SELECT 1 FROM main.sqlite_master WHERE type = 'table' AND name = '{TABLE}'"
+
+# A table that the user has agreed to stays. One that a load has made is dropped by the last load that uses it, which
+# knows it by its definition.
+_OF_LOAD = f"{TABLE} /* for an import or a restore */ {_COLUMNS}"
+CREATE_FOR_LOAD = f"CREATE TABLE IF NOT EXISTS main.{_OF_LOAD}"
+TABLE_IS_OF_LOAD = f"{TABLE_EXISTS} AND sql = 'CREATE TABLE {_OF_LOAD}'"
 
 _NOW = "CAST(strftime('%s', 'now') AS INTEGER)"
 

@@ -8,13 +8,14 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Protocol
 
-from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
+from ....errors import Busy, Cancelled, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
 from ....sqltext.pragmas import WRITING_PRAGMAS
 from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
 from ....sqltext.tokens import has_open_comment
 from ....system.log import Logger
 from ....wire.values import Params, Value
 from ...node.connection import Connection, Unsent
+from ...quirks.write_lock import write_when_unlocked
 from ...routing.link import Link
 from ...routing.network import Listener
 from ...routing.reply import ReplyTimeout, Result
@@ -40,13 +41,15 @@ class ExactlyOnce:
     """The commit tokens of one session on `database`.
 
     `consent` is called before the table is created, and raises Refused to prevent it. `journal` stores doubts that
-    could not be settled. `in_doubt`: the transaction whose COMMIT is running or had no answer.
+    could not be settled. `in_doubt`: the transaction whose COMMIT is running or had no answer. `create`: the SQL that
+    makes the table.
     """
 
     def __init__(
         self, database: str, link: Link, journal: Journal | None = None, consent: Callable[[str], object] | None = None
     ) -> None:
         self.in_doubt: Doubt | None = None
+        self.create = CREATE
         self._database = database
         self._link = link
         link.same_cluster_only = True  # another cluster cannot settle the doubts of this one
@@ -168,15 +171,23 @@ class ExactlyOnce:
             return
         if not transaction.is_open:  # a claim is final only when it is committed
             self.look_back(connection)  # an earlier doubt may have been postponed because the server was busy
+        session = os.urandom(16).hex()
+        add_row = partial(self._exec, connection, *begin_session(session, _client()))
+        self._ensure_table(connection)
+        try:
+            add_row()
+        except ProgrammingError:  # a load that has just ended has found the table empty, and dropped it
+            self._ensure_table(connection)
+            add_row()
+        self._session = session
+        self._number = 0
+
+    def _ensure_table(self, connection: Connection) -> None:
         if not self._has_rows(connection, TABLE_EXISTS):
             if self._consent is not None:
                 self._consent(f"exactly_once creates a table of its own, {TABLE}, in the database {self._database!r}")
             _log.info("creating the table %s for commit tokens", TABLE)
-            self._exec(connection, CREATE)
-        session = os.urandom(16).hex()
-        self._exec(connection, *begin_session(session, _client()))
-        self._session = session
-        self._number = 0
+            self._exec(connection, self.create)
 
     def _next(self) -> CommitToken:
         self._number += 1
@@ -268,16 +279,21 @@ class ExactlyOnce:
         """Settle earlier doubts on this new connection."""
         self._doubts.look_back(connection, self.in_doubt)
 
+    def release(self) -> str:
+        """Stop using the session's row. Returns its id, for the caller to remove it; "" if there is none."""
+        session, self._session = self._session, ""
+        return session
+
     def end(self, connection: Connection, transaction: Transaction) -> None:
         """Roll back an open transaction and remove the session's row. Failures do not matter."""
-        session, self._session = self._session, ""
-        if session:
+        if session := self.release():
             limit = ReplyTimeout(self._link, min(_GOODBYE, self._link.limits.step), listener=Listener())
             try:
                 if transaction.is_open:
                     connection.exec(ROLLBACK, reply_timeout=limit)
-                connection.exec(end_session(session), reply_timeout=limit)
-            except (DatabaseError, KeyboardInterrupt):  # all statements are finished and reported
+                remove = partial(connection.exec, end_session(session), reply_timeout=limit)
+                write_when_unlocked(connection, remove, _GOODBYE / 2)
+            except (DatabaseError, Cancelled, KeyboardInterrupt):  # all statements are finished and reported
                 pass
 
 
