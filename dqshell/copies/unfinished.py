@@ -16,6 +16,7 @@ from ..sqltext.schema import Query
 from ..system.shell_command import shell_command
 
 UNFINISHED = "dqshell_restore_unfinished"
+_MARKER = "dqshell_restore_[0-9a-f]{8}"
 
 
 def new_marker() -> str:
@@ -23,7 +24,7 @@ def new_marker() -> str:
 
 
 def is_marker(name: str) -> bool:
-    return re.fullmatch("dqshell_restore_[0-9a-f]{8}", name) is not None
+    return re.fullmatch(_MARKER, name) is not None
 
 
 def staged_among(tables: Collection[str]) -> list[str]:
@@ -31,6 +32,11 @@ def staged_among(tables: Collection[str]) -> list[str]:
     markers = [name for name in tables if is_marker(name)]
     prefixes = tuple(f"{marker}_" for marker in markers)
     return [name for name in tables if name.startswith(prefixes)] + markers
+
+
+def own_name(staged: str) -> str:
+    """The name that the swap gives to a staged table."""
+    return re.sub(f"^{_MARKER}_", "", staged)
 
 
 def is_incomplete(tables: Collection[str]) -> bool:

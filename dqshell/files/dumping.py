@@ -1,7 +1,7 @@
 """Write a database as SQL, as `.dump` does in sqlite3, as of one moment.
 
 The table of commit tokens is included only if it is named, because its rows have no meaning in another database, or
-later.
+later. The same holds for the tables that an unfinished restore has staged.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
+from ..copies.unfinished import is_marker, staged_among
 from ..driver import Session
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import InterfaceError, ProgrammingError
@@ -62,6 +63,7 @@ class SqlDump:
         self._data_only = "data_only" in options
         self._writable_schema = False
         self._planned: list[_Part] = []
+        self._markers: list[str] = []  # of the restores whose tables are left out
 
     def run(self) -> None:
         """Write the dump. Raises Error."""
@@ -73,6 +75,10 @@ class SqlDump:
             if not self._data_only:
                 self._write("ROLLBACK; -- the dump is incomplete\n")
             raise
+        if self._markers:
+            self._console.caveat(
+                f"{self._session.database} has the tables of an unfinished restore, which are left out"
+            )
 
     def _plan(self, reader: Reader) -> list[Subquery]:
         """Note the parts of the dump, and return the queries for its rows."""
@@ -110,14 +116,18 @@ class SqlDump:
             f"SELECT name, sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND type = 'table' AND sql NOT NULL "
             "ORDER BY tbl_name = 'sqlite_sequence', rowid"
         )
+        staged = set() if self._patterns else set(staged_among([name for name, _ in tables]))
+        self._markers = list(filter(is_marker, staged))
         for name, sql in tables:
-            yield from self._table(name, sql)
+            if name not in staged:
+                yield from self._table(name, sql)
         if not self._data_only:
-            for (sql,) in self._fetch(
-                f"SELECT sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND sql NOT NULL "
+            for table, sql in self._fetch(
+                f"SELECT tbl_name, sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND sql NOT NULL "
                 "AND type IN ('index', 'trigger', 'view') ORDER BY rowid"
             ):
-                yield _with_semicolon(sql)
+                if table not in staged:
+                    yield _with_semicolon(sql)
         if self._writable_schema:
             yield "PRAGMA writable_schema=OFF;\n"
         if not self._data_only:
@@ -159,7 +169,10 @@ class SqlDump:
         if rowid:
             columns.insert(0, rowid)
             selected.insert(0, rowid)
-        return _Rows(name, columns, bool(rowid), f"SELECT {','.join(selected)} FROM main.{quoted(name)}")
+        sql = f"SELECT {','.join(selected)} FROM main.{quoted(name)}"
+        if name == "sqlite_sequence" and self._markers:
+            sql += " WHERE " + " AND ".join(f"name NOT GLOB '{marker}_*'" for marker in self._markers)
+        return _Rows(name, columns, bool(rowid), sql)
 
     def _write_rows(self, rows: _Rows, whole: WholeTexts, write: Write) -> None:
         settings = Settings("insert")

@@ -19,6 +19,7 @@ values, and any moment can be rebuilt.
 
     changes     the changed rows of a transaction
     touched     the rows on its pages, before they are decoded
+    swapped     the rows that a large restore has changed
     sieve       tells from their bytes that a search need not decode them
     following   the changes of one table or row, without reading the other entries
     trees       which table or row a page belongs to

@@ -27,6 +27,8 @@ _DecodedRow = tuple[Key, Fields | None, int | None]  # its key, its values and i
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
 UNREADABLE = "unreadable"
 
+_MOST_DECODERS = 200  # that are kept; each has open files, and a restore can change thousands of tables
+
 
 def rows_at(moment: Moment, database: str) -> RowChanges:
     """Return a RowChanges that begins with the state of a database at this moment."""
@@ -120,8 +122,10 @@ class RowChanges:
         if sifted is not None:
             changes += sifted
         else:
-            for name in dict.fromkeys([*touched.before, *touched.after, *touched.unknown]):
+            for name in dict.fromkeys([*touched.before, *touched.after, *touched.unknown, *touched.swapped]):
                 changes += self._changes_of(name, touched, before, after)
+                if len(self.tables) > _MOST_DECODERS:
+                    self.close()
         if touched.has_unknown_table:
             changes.append(Change("", UNKNOWN, None, None, None))
         # This comes last, because `before` reads these pages.
@@ -176,6 +180,9 @@ class RowChanges:
                 touched.add_before(new_roots[number], None, number)  # new in this table, or unknown so far
         if loose:
             self.overflow_owners.wrote(loose)
+            staged = [number for number, root in new_roots.items() if root in touched.new.staged_roots]
+            for number in _overflow_pages(staged, after):  # so that their rows are not searched for
+                loose.pop(number, None)
             self._find_continued(touched, loose, {*written, *reassigned}, after)
 
     def _collect_reassigned(self, touched: TouchedRows, numbers: Iterable[int]) -> None:
@@ -264,6 +271,8 @@ class RowChanges:
     def _changes_of(self, name: str, touched: TouchedRows, before: Read, after: Read) -> list[Change]:
         """Return the changed rows of a table, or one UNREADABLE change if SQLite cannot decode them."""
         try:
+            if name in touched.swapped:
+                touched.add_swapped(name, self.table, before, after)
             return list(self._compare_table(name, touched, before, after))
         except Unreadable as error:
             return [Change(name, UNREADABLE, None, None, None, why=f"{error.message}. {error.advice}".strip())]
@@ -275,6 +284,7 @@ class RowChanges:
         old_rows, has_all_before = self._decode_rows(old, unchanged, before)
         new_rows, has_all_after = self._decode_rows(new, unchanged, after)
         has_all_before = has_all_before and name not in touched.unknown
+        has_all_after = has_all_after and name not in touched.unknown_after
         for identity in _in_key_order({**old_rows, **new_rows}):
             look()
             key, row, rowid = old_rows.get(identity, _ABSENT)
@@ -325,6 +335,13 @@ class RowChanges:
 
 
 _ABSENT: _DecodedRow = None, None, None
+
+
+def _overflow_pages(numbers: Iterable[int], read: Read) -> Iterator[int]:
+    """The pages on which the rows of these pages continue."""
+    for number in numbers:
+        for cell in cells(read(number) or b"", number):
+            yield from chain(cell, read)
 
 
 def _in_key_order(keys: Iterable[Key]) -> Iterable[Key]:

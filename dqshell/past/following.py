@@ -68,7 +68,8 @@ class Follower:
         if event.version not in (None, self._version):
             written = self._moment.new_pages(event)
             schema = self._rows.read_schema(lambda number: written.get(number) or self._pages.read(number))
-            if self._definitions_in(schema) != self._definitions_in(self.schema):
+            is_swapped = self._name in map(fold, self.schema.swapped(schema, written))
+            if is_swapped or self._definitions_in(schema) != self._definitions_in(self.schema):
                 # Our table has changed. The trees of the old RowChanges were not kept up to date, so begin anew.
                 self._rows.close()
                 self._rows = RowChanges(self._pages)

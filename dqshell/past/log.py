@@ -319,3 +319,14 @@ def elections(files: Folder) -> dict[int, float]:
         with suppress(OSError, Damaged), files.open(name) as file:
             times[decode_metadata(file.read(64)).term] = files.modified(name)
     return times
+
+
+def schema_changes(events: Sequence[LogEvent]) -> set[int]:
+    """The entries that may have counted the version of a schema up, as VACUUM does, too."""
+    entries = set()
+    versions: dict[str, int | None] = {}  # by database
+    for event in events:
+        if event.frames and event.version not in (None, versions.get(event.frames.database)):
+            entries.add(event.index)
+            versions[event.frames.database] = event.version
+    return entries

@@ -12,6 +12,7 @@ import re
 import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
 
+from ..copies.unfinished import own_name, staged_among
 from ..datadir.page_file import PageFile, is_machine_failure, scratch_database
 from ..datadir.unknown_schema import missing_function
 from ..driver import Value
@@ -163,7 +164,10 @@ def has_rows(definition: SchemaObject) -> bool:
 
 
 class Schema:
-    """The tables, indexes, views and triggers of a database, from the `rows` of its sqlite_schema."""
+    """The tables, indexes, views and triggers of a database, from the `rows` of its sqlite_schema.
+
+    The tables that a large restore has `staged` are not yet content, so only `by_root` and `roots` include them.
+    """
 
     def __init__(self, rows: Iterable[Row] = (), is_whole: bool = True) -> None:
         definitions = [
@@ -171,11 +175,23 @@ class Schema:
             for kind, name, table, root, sql in rows
         ]
         self.is_whole = is_whole  # false if some definitions are on unknown pages
-        self.all = {(entry.kind, entry.name): entry for entry in definitions}  # by kind and name
-        self.by_root = {entry.root: entry for entry in self.all.values() if entry.root}
+        self.staged = set(staged_among([entry.name for entry in definitions if entry.kind == "table"]))
+        self.all = {(entry.kind, entry.name): entry for entry in definitions if entry.table not in self.staged}
+        self.by_root = {entry.root: entry for entry in definitions if entry.root}
+        self.staged_roots = {root for root, entry in self.by_root.items() if entry.table in self.staged}
         self.roots = {ROOT, *self.by_root}
-        self.with_rows = {root: entry for root, entry in self.by_root.items() if has_rows(entry)}  # tables, by root
+        self.with_rows = {entry.root: entry for entry in self.all.values() if has_rows(entry)}  # tables, by root
         self.tables = frozenset(entry.name for entry in self.all.values() if entry.kind == "table")
+
+    def swapped(self, new: Schema, written: Container[int]) -> dict[str, SchemaObject]:
+        """The tables of `new` that a restore had staged, by name. Roots do not tell, because auto_vacuum moves them."""
+        names = set(map(own_name, self.staged - new.staged))
+        return {
+            table.name: table
+            for root, table in new.with_rows.items()
+            # After a clean-up, the staged table is gone, too, but the old one is still in its place.
+            if table.name in names and (root in written or table != self.with_rows.get(root))
+        }
 
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
         """The new names of renamed tables. They keep their root.
@@ -186,7 +202,7 @@ class Schema:
         names = {}
         for root, old in self.by_root.items():
             now = new.by_root.get(root)
-            if now is None or not old.kind == now.kind == "table":
+            if now is None or not old.kind == now.kind == "table" or old.name in self.staged or now.name in new.staged:
                 continue
             has_moved = ("table", old.name) not in new.all and ("table", now.name) not in self.all
             if has_moved and (root not in written or now.sql == _renamed_sql(old.sql, now.name)):

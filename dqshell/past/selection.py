@@ -19,6 +19,7 @@ from time import time as now
 from .. import products
 from ..datadir.data_places import DataPlace
 from ..datadir.packed import LAST, PackedFolder
+from ..driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ..errors import Error, InterfaceError
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import fold, text_literal
@@ -26,7 +27,7 @@ from ..storage.segments import Frames
 from ..system.shell_command import shell_command
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import HistoryEntry, ReportEntry, history
-from .log import Log, open_newest
+from .log import Log, open_newest, schema_changes
 from .moment import Moment
 from .times import SECONDS, read_time
 
@@ -116,19 +117,23 @@ class Selection:
         if goes_back and len(transactions) < wanted:
             return None
         # A transaction that writes only the first page may have no change to show, like the one after a large commit.
-        only_first_page = {event.index for event in log.events if _writes_only_first_page(event.frames)}
-        shows_all = self._takes_all and only_first_page.isdisjoint(transactions[-wanted:])
+        may_be_empty = {event.index for event in log.events if _writes_only_first_page(event.frames)}
+        # A change of the schema may create or drop our own tables, which are not shown.
+        if goes_back or len(transactions) > wanted:
+            may_be_empty |= schema_changes(log.events)
+        shows_all = self._takes_all and may_be_empty.isdisjoint(transactions[-wanted:])
         count = wanted
         while True:
             begin = transactions[-count] if count < len(transactions) else first
             hidden = HiddenEntries()
             steps = self._steps_between(log, begin, last, hidden)
             if shows_all and count == wanted:
-                # Then the output can begin at once, unless the first step shows that heartbeats will be left out.
+                # Then the output can begin at once, unless the first step shows that entries may be left out.
                 begun = list(islice(steps, 1))
                 steps = chain(begun, steps)
                 may_hide = self.hides_noise and any(product_of(step.tables) for step in begun)
-                if not hidden.noise and not may_hide:
+                has_no_tokens = any(SESSIONS not in step.tables for step in begun)
+                if has_no_tokens and not hidden.noise and not may_hide:
                     return steps, hidden
             newest = deque(steps, wanted)
             if len(newest) == wanted:
@@ -189,7 +194,7 @@ class Selection:
                 continue
             if not is_inside and all(change.change != UNREADABLE for change in changes):
                 hidden.near.append(step.event.index)
-            elif changes is step.changes:
+            elif len(changes) == len(step.changes):
                 yield step
             else:
                 yield replace(step, changes=changes)
@@ -198,6 +203,8 @@ class Selection:
         """Return the changes of a step that are selected, and note in `hidden` what is left out."""
         changes, index = step.changes, step.event.index
         hidden.has_table |= any(change.table for change in changes)
+        if self.table is None:  # commit tokens are shown only to those who name their table
+            changes = [change for change in changes if change.table != SESSIONS]
         if self.without:
             changes = [change for change in changes if fold(change.table) not in map(fold, self.without)]
         if self._seeks_rows or self.table is not None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from ..sqltext.schema import SchemaObject
 from ..system.interrupts import look
 from .btree import Cell, OffsetPair, Read, cells, chain
-from .schema import Schema, has_rows
+from .schema import Schema, TableDecoder, has_rows
+from .swapped import TableScan, differing_cells
 
 
 @dataclass
@@ -26,10 +27,12 @@ class TouchedRows:
         self.old = old  # the schema before the transaction
         self.new = new  # the schema after it; the same object unless it has changed
         self.renamed = old.renamed(new, written) if old is not new else {}
+        self.swapped = old.swapped(new, written) if old is not new else {}  # their rows are not collected by page
         self.before: dict[str, Side] = {}
         self.after: dict[str, Side] = {}
         self.continued: set[tuple[str, int | bytes]] = set()  # rows that continue on a written overflow page
         self.unknown: set[str] = set()  # tables with pages whose earlier content is unknown
+        self.unknown_after: set[str] = set()  # swapped tables with pages whose new content is unknown
         self.has_unknown_table = False  # whether a page belongs to an unknown table
         # For some pages, the cells that may have changed. Of all other pages, each cell counts.
         self.differing: Mapping[int, OffsetPair | None] = {}
@@ -44,7 +47,7 @@ class TouchedRows:
     def add_before(self, root: int, page: bytes | None, number: int) -> None:
         """Add the rows that a page of the tree with this root had before. `page` is None if that is unknown."""
         definition = self.old.with_rows.get(root)
-        if definition is None:
+        if definition is None or definition.name in self.swapped:
             return
         name = self.renamed.get(definition.name, definition.name)
         if page is None:
@@ -56,11 +59,27 @@ class TouchedRows:
     def add_after(self, root: int, page: bytes, number: int) -> str:
         """Add the rows that a page has afterwards. Returns the name of its table, or "" if it belongs to none."""
         definition = self.new.with_rows.get(root)
-        if definition is None:
+        if definition is None or definition.name in self.swapped:
             return ""
         _, offsets = self.differing.get(number) or (None, None)
         _add_cells(self.after, definition.name, definition, cells(page, number, offsets))
         return definition.name
+
+    def add_swapped(self, name: str, decoder: Callable[[str, str], TableDecoder], before: Read, after: Read) -> None:
+        """Add the rows in which a swapped table differs from the one that had its name. Raises Unreadable."""
+        was, now = self.old.all.get(("table", name)), self.swapped[name]
+        old = TableScan(decoder(name, was.sql), was.root, before) if was and has_rows(was) else None
+        new = TableScan(decoder(name, now.sql), now.root, after)
+        only_old, only_new = differing_cells(old, new)
+        if was and old:
+            _add_cells(self.before, name, was, only_old)
+            if not old.is_whole:
+                self.unknown.add(name)
+        elif not self.old.is_whole:
+            self.unknown.add(name)
+        _add_cells(self.after, name, now, only_new)
+        if not new.is_whole:
+            self.unknown_after.add(name)
 
     def unchanged(self, name: str) -> set[int | bytes]:
         """The rows of a table that have the same bytes on both sides, and do not continue on a written page."""

@@ -10,11 +10,12 @@ from bisect import bisect
 from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
+from ...copies.unfinished import staged_among
 from ...datadir.packed import PackedFolder
 from ...driver import Value
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from ..history import history
-from ..log import Log, LogEvent
+from ..log import Log, schema_changes
 from ..opened import FileNode
 from ..trees import Trees
 from .current_schema import Present, Reference, open_copy
@@ -93,7 +94,7 @@ class Later:
         events = [event for event in log.events if event.frames and event.frames.database == undone.database]
         entries = [event.index for event in events if undone.entries[0] < event.index <= log.last]
         self._entries = [entry for entry in entries if entry not in self._undone]
-        self._schema_changes = _schema_changes(events)
+        self._schema_changes = schema_changes(events)
         self._undone_rows = {(row.table, row.key) for row in [*undone.rows, *undone.unchanged]}
         self._tables: dict[str, LaterTable] = {}
         self._children: dict[Reference, dict[_Values, LaterChildren]] = {}
@@ -192,7 +193,7 @@ class Later:
             [frames] = [event.frames for event in self._log.events if event.index == entry]
             assert frames
             found = self._untouched[entry] = {}
-            if entry >= self._log.certain_from:
+            if entry >= self._log.certain_from and not self._may_be_swap(entry):
                 with open_copy(self._log, self._database, entry) as node:
                     then = Present(node.connection)
                     written = _written_tables(node, then, frames.numbers, frames.page_size)
@@ -200,6 +201,13 @@ class Later:
                         if reference.child not in written:
                             found[reference] = set(map(loosely, then.distinct(reference.child, reference.columns)))
         return self._untouched.get(entry, {})
+
+    def _may_be_swap(self, entry: int) -> bool:
+        """Whether it may be the end of a large restore, which replaces tables without writing their pages."""
+        if entry not in self._schema_changes:
+            return False
+        with open_copy(self._log, self._database, entry - 1) as node:
+            return bool(staged_among(Present(node.connection).names()))
 
 
 def _children_by_key(table: LaterTable, columns: tuple[str, ...]) -> dict[_Values, LaterChildren]:
@@ -223,17 +231,6 @@ def _note_renumbering(tables: dict[str, LaterTable], entry: int, changes: Iterab
     for change in changes:
         if change.change == INSERT and change.table in shortened and change.rowid is not None:
             tables[change.table].renumbered.setdefault(entry, change.rowid)
-
-
-def _schema_changes(events: Iterable[LogEvent]) -> Container[int]:
-    """The entries that may have counted the version of the schema up, as VACUUM does, too."""
-    entries = set()
-    version = None
-    for event in events:
-        if event.version not in (None, version):
-            entries.add(event.index)
-            version = event.version
-    return entries
 
 
 def _written_tables(node: FileNode, database: Present, numbers: Iterable[int], page_size: int) -> set[str]:

@@ -99,10 +99,8 @@ def _add_entry(undone: Undone, by_identity: dict[Hashable, UndoneRow], step: His
     undone.entries.append(index)
     undone.tables |= step.tables
     for change in step.changes:
-        if change.change == SCHEMA:
-            _add_change(by_identity, change, index, undone.definitions)
-        elif change.table != SESSIONS:  # its rows say what was applied
-            _add_change(by_identity, change, index, undone.rows)
+        if change.table != SESSIONS:  # its rows say what was applied
+            _add_change(by_identity, change, index, undone.definitions if change.change == SCHEMA else undone.rows)
 
 
 def _keep_net_effect(undone: Undone) -> None:

@@ -1,0 +1,64 @@
+"""Find the rows in which a table differs from the one that a large restore has put in its place.
+
+The swap writes none of their pages, so both tables must be read whole. They are read side by side in the order of their
+keys, and a row is forgotten once both have shown it. So memory grows with the difference, and not with the tables.
+"""
+
+from __future__ import annotations
+
+import marshal
+from collections.abc import Iterator
+from itertools import zip_longest
+
+from .btree import Cell, Read, cells, chain, children
+from .schema import TableDecoder
+
+
+class TableScan:
+    """Yields each row of the table with this root: bytes that only an equal row has, and its cell. Raises Unreadable.
+
+    Afterwards, `is_whole` says whether all of its pages were known.
+    """
+
+    def __init__(self, decoder: TableDecoder, root: int, read: Read) -> None:
+        self.is_whole = True
+        self._decoder = decoder
+        self._root = root
+        self._read = read
+
+    def __iter__(self) -> Iterator[tuple[bytes, Cell]]:
+        # Values are compared, not records: a restore fills in the columns that were added after a row was written.
+        for known in self._cells_by_page():
+            for cell, row in zip(known, self._decoder.decode(known, self._read), strict=True):
+                # Unlike ==, this tells 5 from 5.0. Later versions of the format also depend on the objects' identity.
+                yield marshal.dumps((cell.rowid, self._decoder.columns, row), 2), cell
+
+    def _cells_by_page(self) -> Iterator[list[Cell]]:
+        waiting, seen = [self._root], set()
+        while waiting:
+            number = waiting.pop()
+            if number in seen:
+                raise ValueError(f"page {number} is in its tree twice")
+            seen.add(number)
+            page = self._read(number)
+            if page is None:
+                self.is_whole = False
+                continue
+            waiting += reversed(children(page, number))
+            found = cells(page, number)
+            known = [cell for cell in found if not cell.overflow or all(map(self._read, chain(cell, self._read)))]
+            self.is_whole &= len(known) == len(found)
+            yield known
+
+
+def differing_cells(old: TableScan | None, new: TableScan) -> tuple[list[Cell], list[Cell]]:
+    """The rows that only the old table has, if there is one, and those that only the new one has."""
+    only_old: dict[bytes, Cell] = {}
+    only_new: dict[bytes, Cell] = {}
+    for old_row, new_row in zip_longest(old or (), new):
+        for row, own, other in (old_row, only_old, only_new), (new_row, only_new, only_old):
+            if row is not None:
+                values, cell = row
+                if other.pop(values, None) is None:
+                    own[values] = cell
+    return list(only_old.values()), list(only_new.values())
