@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ..driver import Session
-from ..driver.quirks.releases import COMPARES_BEGINNINGS
+from ..driver.quirks.releases import CANNOT_SHRINK, COMPARES_BEGINNINGS
 from ..driver.routing.databases import find, may_confuse
 from ..driver.routing.member_releases import risk_of_another_database
 from ..driver.sessions.exactly_once.token import TABLE_EXISTS
@@ -23,7 +23,7 @@ from ..errors import Interrupted, Outcome, OutcomeUnknown, Refused, TransactionL
 from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
-from ..wording import counted, listed, plural
+from ..wording import counted, listed, plural, readable_size
 from .batches import Batches
 from .contents import UTF8, Contents
 from .differences import differences
@@ -48,6 +48,7 @@ It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, n
 CLEANING_UP = "drop the tables of unfinished restores"
 
 _FULL = 1  # as a value of auto_vacuum
+_WORTH_SAVING = 1.1  # how many times larger a swap must leave the database for us to name the other way
 _NAMED = 10  # tables that a message names
 
 
@@ -154,6 +155,35 @@ class Restore:
             return f"the old and the new content together would make {self.database} grow to {both >> 20} MiB"
         return ""
 
+    def save_first(self) -> None:
+        """Save the old content, and let the new one have its pages, even if there is room for both."""
+        self.must_save = bool(self.replaces) and UNFINISHED not in self.replaces
+        if self.in_batches and self.must_save and not self.no_swap:
+            self.no_swap = f"you have chosen --save-first for {self.database}"
+
+    def growth(self) -> Iterator[str]:
+        """How large a restore in batches leaves the database, and what stays of the old content."""
+        if not self.in_batches or not self.replaces or self._auto_vacuum == _FULL:
+            return
+        # Free pages are used first. The file's rows may need fewer pages than they have there.
+        least = max(self._size, self.source.size)
+        after = least if self.no_swap else max(self._size, self._old_size + self.source.size)
+        now, where = readable_size(self._size), "in the memory of every node and in later backups"
+        if readable_size(after) == now:
+            yield f"{self.database} will keep its size of about {now}, {where}"
+        else:
+            lasting = "It does not shrink by itself"
+            if self._plain.kind.may(CANNOT_SHRINK):
+                lasting = "Up to dqlite 1.18.1, nothing makes it smaller again"
+            yield f"{self.database} will grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
+        rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
+        yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"
+        if after > least * _WORTH_SAVING:
+            yield (
+                f"with --save-first, it would have about {readable_size(least)}. That saves the old content to a file "
+                "and drops it first, so programs find no tables until the end"
+            )
+
     def __str__(self) -> str:
         tables = [table for table in self.source.tables if not table.is_shadow]
         # The total includes the rows of shadow tables, because those are the rows of a virtual table.
@@ -168,11 +198,11 @@ class Restore:
     def steps(self) -> Iterator[str]:
         if self.unfinished:
             yield CLEANING_UP
+        if self.must_save:
+            yield "save the old content to a file"
         if not self.in_batches:
             yield "replace the content in one transaction"
             return
-        if self.must_save:
-            yield "save the old content to a file"
         if self.no_swap:
             yield "drop the old content"
         yield "load the tables in batches, under other names"

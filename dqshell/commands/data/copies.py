@@ -103,12 +103,13 @@ def backup(
 @click.argument("file", type=FILE_OR_STREAM, metavar="[FILE]")
 @click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
 @click.option("--force", is_flag=True, help="replace everything in the database")
+@click.option("--save-first", is_flag=True, help="save the old content to a file, and drop it before loading")
 @click.option("--clean-up", is_flag=True, help="only drop what an unfinished restore has loaded; takes no FILE")
 @exactly_once_option
 @yes_option
 @dry_run_option
 @show_options
-def restore(call: Call, *words: str, force: bool, clean_up: bool, dry_run: bool) -> Result:
+def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bool, dry_run: bool) -> Result:
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
     FILE may be a backup or any other SQLite file, also a compressed one, or - for standard input. It is checked first.
@@ -116,7 +117,8 @@ def restore(call: Call, *words: str, force: bool, clean_up: bool, dry_run: bool)
 
     A small file is restored in one transaction, and other writers wait for it. A large file is loaded beside the old
     tables, and takes their place in one transaction. So the database has its old content or the new one, however the
-    restore ends. If there is no room for both, the old content is first saved to a file, and then dropped.
+    restore ends, but it keeps the size of both. With --save-first, or if there is no room for both, the old content is
+    first saved to a file, and then dropped.
 
     Examples:
       dqshell restore library.db library
@@ -133,4 +135,4 @@ def restore(call: Call, *words: str, force: bool, clean_up: bool, dry_run: bool)
         raise InterfaceError("DATABASE is missing: name the file, and the database to restore it into")
     file, database = words
     check_order(file, database, "restore", "FILE", "DATABASE")
-    return restoring.restore_file(call, file, database, force, dry_run)
+    return restoring.restore_file(call, file, database, force, dry_run, save_first)

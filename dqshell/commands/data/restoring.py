@@ -29,19 +29,23 @@ from ..sql.kubernetes import is_kubernetes
 from .backing_up import from_cluster
 
 
-def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool) -> Result:
+def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool, save_first: bool) -> Result:
     console, _ = call.console, call.target  # a read-only cluster is refused before the file is read
     with _open(call, file) as source, _session(call, database) as session:
         # A pipe brings no manifest, and what `backup -` has written must come back as it was.
         is_backup = source.is_piped or backup.has_manifest(file)
         _warn_of_kubernetes(console, session)
         plan = restore.plan(session, source, force, is_backup, console.progress)
+        if save_first:
+            plan.save_first()
         for warning in plan.warnings():
             console.warning(warning)
         for notice in plan.notices():
             console.caveat(notice)
         if plan.in_batches and plan.replaces and not plan.no_swap:
             console.notice(f"{database} keeps its old content until the end, and then loses all that programs wrote")
+        for notice in plan.growth():
+            console.notice(notice)
         if dry_run:
             _try_out(console, session, plan)
             return _result(str(plan), plan, file, dry_run=True)
