@@ -15,7 +15,6 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQ
 from sqlalchemy.exc import ArgumentError
 
 from . import driver
-from .copies.unfinished import staged_among
 from .driver.pep249.executemany import after_changes
 from .driver.sessions.exactly_once.token import TABLE
 from .errors import Error
@@ -105,10 +104,9 @@ class Dialect(SQLiteDialect):
     def get_table_names(
         self, connection: Any, schema: str | None = None, sqlite_include_internal: bool = False, **options: Any
     ) -> list[str]:
-        """The names of the tables. Those of SQLite, `exactly_once` and a restore are no part of a program's schema."""
+        """The names of the tables. Like SQLite's own ones, that of `exactly_once` is no part of a program's schema."""
         names = super().get_table_names(connection, schema, sqlite_include_internal, **options)  # type: ignore[no-untyped-call]
-        ours = {TABLE, *staged_among(names)}
-        return [name for name in names if name not in ours or sqlite_include_internal]
+        return [name for name in names if name != TABLE or sqlite_include_internal]
 
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
         try:

@@ -116,12 +116,8 @@ class Selection:
         transactions = self._transactions(log, first, last)
         if goes_back and len(transactions) < wanted:
             return None
-        # A transaction that writes only the first page may have no change to show, like the one after a large commit.
-        may_be_empty = {event.index for event in log.events if _writes_only_first_page(event.frames)}
-        # A change of the schema may create or drop our own tables, which are not shown.
-        if goes_back or len(transactions) > wanted:
-            may_be_empty |= schema_changes(log.events)
-        shows_all = self._takes_all and may_be_empty.isdisjoint(transactions[-wanted:])
+        has_earlier = goes_back or len(transactions) > wanted
+        shows_all = self._takes_all and _may_show_nothing(log, has_earlier).isdisjoint(transactions[-wanted:])
         count = wanted
         while True:
             begin = transactions[-count] if count < len(transactions) else first
@@ -131,9 +127,7 @@ class Selection:
                 # Then the output can begin at once, unless the first step shows that entries may be left out.
                 begun = list(islice(steps, 1))
                 steps = chain(begun, steps)
-                may_hide = self.hides_noise and any(product_of(step.tables) for step in begun)
-                has_no_tokens = any(SESSIONS not in step.tables for step in begun)
-                if has_no_tokens and not hidden.noise and not may_hide:
+                if begun and not hidden.noise and not self._may_hide(begun[0]):
                     return steps, hidden
             newest = deque(steps, wanted)
             if len(newest) == wanted:
@@ -144,6 +138,10 @@ class Selection:
                     return None
                 return iter(newest), hidden
             count *= _WIDENING
+
+    def _may_hide(self, step: HistoryEntry) -> bool:
+        """Whether the database of this step has commit tokens or heartbeats, which are left out."""
+        return SESSIONS in step.tables or (self.hides_noise and product_of(step.tables) is not None)
 
     def _transactions(self, log: Log, first: int, last: int) -> list[int]:
         """The entries in this range that write to the selected database."""
@@ -259,6 +257,13 @@ class Selection:
         # Likewise, take all of the last segment that may have begun early enough.
         end = _end_of_span(self.since, self.until)
         return max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
+
+
+def _may_show_nothing(log: Log, has_earlier: bool) -> set[int]:
+    """The transactions that may have no change to show. `has_earlier`: there are others to show in their place."""
+    # The one after a large commit writes only the first page. A change of the schema may concern only our own tables.
+    entries = {event.index for event in log.events if _writes_only_first_page(event.frames)}
+    return entries | schema_changes(log.events) if has_earlier else entries
 
 
 def _writes_only_first_page(frames: Frames | None) -> bool:
