@@ -148,7 +148,10 @@ def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:
     if isinstance(resolved, str):
         answer = Inbox()
         answer.ask(look_up, 0)
-        resolved = answer.take(deadline - monotonic()) or "timed out"
+        try:
+            resolved = answer.take(deadline - monotonic()) or "timed out"
+        except OSError as error:  # waiting needs a file descriptor
+            resolved = reason_of(error)
     if isinstance(resolved, str):
         raise NodeUnreachable(f"cannot resolve the host name {host!r}: {resolved}", node=address) from NotConnected()
     return resolved
