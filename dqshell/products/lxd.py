@@ -181,7 +181,8 @@ class _Family(Product):
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         return (
             "LXD and Incus keep addresses in databases of their own, too, which are not changed",
-            f"Use `{tool_command(*self.admin, 'cluster', 'edit')}` on this machine.",
+            f"Run `{tool_command(*self.admin, 'cluster', 'edit')}` on the member with the newest data, and enter all "
+            "new addresses. Unless it says to copy a file to the others, repeat it on each, with the same list.",
         )
 
     def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
