@@ -383,7 +383,8 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
 def running(homes: Sequence[Home]) -> list[str]:
     """Reasons to believe that a node of these directories, or another member on this machine, is running."""
     addresses = dict.fromkeys(member.address for home in homes for member in home.directory.members)
-    reasons = [why_running(home.path, addresses) for home in homes if home.path]
+    with explained("read", "/proc"):
+        reasons = [why_running(home.path, addresses) for home in homes if home.path]
     return [reason for reason in dict.fromkeys(reasons) if reason]
 
 

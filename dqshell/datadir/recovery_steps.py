@@ -110,7 +110,8 @@ def _growing(recovery: Recovery) -> Iterator[str]:
         add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
         yield f"Start new nodes, and add each with the id that it was started with: {add}"
     else:
-        how_to_add = " in the application's usual way"
+        # A node that joins through a stand-by waits forever, because only voters name the leader.
+        how_to_add = f" in the application's usual way, and let them join through {first.address}"
         if command := product.add_command():
             how_to_add = f": {command}"
         yield f"Add new nodes{how_to_add}. The application makes them voters."

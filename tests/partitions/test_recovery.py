@@ -115,4 +115,4 @@ def test_a_move_that_another_machine_has_done_is_found_at_the_new_address(site: 
     site.nodes[0].address = moved[site.addresses[0]]
     site.start(1)
     done = on(site, 2, *words, site.nodes[1].home)
-    assert (done.code, done.stderr) == (7, Facts("still running")), done
+    assert (done.code, done.stderr) == (7, Facts("still running", "another machine")), done

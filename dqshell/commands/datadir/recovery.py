@@ -24,6 +24,7 @@ from ...output.console import Console
 from ...output.steps import step_lines
 from ...products import PLAIN
 from ...sandbox.installed import installed_version
+from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
 from ...wording import joined
 from ..framework.call import Call
@@ -115,7 +116,8 @@ def _ask_all(call: Call, recovery: Recovery) -> Answers:
 def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
     call.console.progress("asking the other members")
     product = product_of(home.owner, home.directory, home.shown, call.product)
-    return ask_members(members, ways_to_members(home.path, product, call.product, call.environment.variables))
+    with explained("ask", "the other members"):
+        return ask_members(members, ways_to_members(home.path, product, call.product, call.environment.variables))
 
 
 def _result(recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
@@ -326,6 +328,8 @@ def _warn_shell(console: Console, old: str) -> None:
 
 def _remedy(recovery: Recovery) -> str:
     """The advice for a recovery that is refused because of its dangers."""
+    if recovery.splits_the_cluster and any(new.address in recovery.answers.answering for _, new in recovery.moved):
+        return "If this recovery was already done on another machine, follow the steps that were printed there."
     if recovery.splits_the_cluster and (len(recovery.before) > 1 or not recovery.running):
         return (
             "A recovery would split it. Start this node as it is, or replace it if it is damaged or has moved. For a "

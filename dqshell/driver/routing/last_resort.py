@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ...products import PROFILES
+from ...products import PROFILES, by_name
 from ...system.shell_command import GIVEN, shell_command
 from ...wording import listed
 
@@ -33,8 +33,10 @@ def how_to_recover(remaining: Collection[str], spares: Collection[str] = (), opt
         where = "on its machine" if len(kept) == 1 else f"only once, on the machine of {sources[0]}"
         return f"stop {listed(kept)}, and run `{command}` {where}"
     directories = [f"DIR{number}" for number in range(1, len(sources) + 1)]
+    product = by_name(name)
+    data = "the folder around the data directory" if product and product.beside else "the data"
     return (
         f"stop {listed(kept)}, and recover only once, on the machine of {sources[0]}. {directories[0]} is its data "
-        f"directory. Copy the data of {listed(sources[1:])} to that machine as {listed(directories[1:])}, and run "
+        f"directory. Copy {data} of {listed(sources[1:])} to that machine as {listed(directories[1:])}, and run "
         f"`{recover(*directories)}` there"
     )
