@@ -28,7 +28,7 @@ class Operator:
         self.app = app
         self.directories = {host: app.directory(host) for host in app.hosts}  # they stay when an address changes
         self.cluster = f"-s {app.servers}" if isinstance(app, Shop) else "-C incus"
-        self.contact = app.hosts[0]  # through which new nodes join
+        self.contact: Host | None = None  # through which new nodes are to join after a recovery
         app.check()
 
     def health(self, host: Host) -> str:
@@ -68,7 +68,7 @@ class Operator:
             host.reinstall()
         power_on(*hosts)
         for host in hosts:
-            self.app.join(host, self.contact)
+            self.app.join(host, self.contact or self.app.leader())
             self.app.hosts.append(host)
             self.directories[host] = self.app.directory(host)
 
