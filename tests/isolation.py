@@ -26,7 +26,8 @@ def is_isolated() -> bool:
 
 
 def needs_check(arguments: Sequence[str]) -> bool:
-    return "recover" in arguments and not is_isolated()
+    changes_a_directory = "--directory" in arguments and "--yes" in arguments  # which asks the members, too
+    return ("recover" in arguments or changes_a_directory) and not is_isolated()
 
 
 def only_loopback(complain: Callable[[str], object]) -> Callable[..., Any]:

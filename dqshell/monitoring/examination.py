@@ -20,7 +20,7 @@ from ..driver import Connection, Network
 from ..driver.routing.databases import look_up
 from ..driver.transport import certificate
 from ..errors import ConfigurationError, DatabaseError, Error, Interrupted
-from ..system.shell_command import exact_command
+from ..system.shell_command import remote_command
 from .context import Context
 
 
@@ -117,7 +117,7 @@ def _check_our_certificates(context: Context, view: View, findings: ProductFindi
         cures[shared] = "Put a new one and its key there on every member, and restart them."
     if chosen["pin"] is not None and not findings.days:
         # Another member has its own files, so of our options only the product's name applies there.
-        health = exact_command("dqshell", "health", *(("-C", chosen.name) if chosen.name else ()))
+        health = remote_command("dqshell", "health", *(("-C", chosen.name) if chosen.name else ()))
         cures["cert"] = f"The others refuse this member. Run `{health}` on one of them to see how to fix it."
     for key, cure in cures.items():
         path = chosen.text(key)

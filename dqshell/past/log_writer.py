@@ -8,7 +8,7 @@ than all that was written before, so this log wins the election (see storage/rec
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import BinaryIO
 
@@ -17,6 +17,7 @@ from ..datadir.data_places import DataPlace
 from ..datadir.recover_directory import replace
 from ..driver import VOTER
 from ..errors import Refused
+from ..storage.description import DataDirectory
 from ..storage.directory import read_directory
 from ..storage.header import JOURNAL_MODE, page_size
 from ..storage.recovery import recover_log
@@ -77,8 +78,8 @@ class Amendment:
         with closing(moment), closing(rows_at(moment, self._database)) as rows:
             return rows.take(dict(self.pages))
 
-    def write(self, place: DataPlace) -> tuple[str, int]:
-        """Add the transaction to the log in a stopped node's directory.
+    def write(self, place: DataPlace, check: Callable[[DataDirectory], None]) -> tuple[str, int]:
+        """Add the transaction to the log in a stopped node's directory. `check` may raise Refused to prevent it.
 
         Returns the path of the old directory, and the number of voters. Raises Refused if the node runs or its data is
         damaged, and otherwise as `replace` does.
@@ -93,6 +94,7 @@ class Amendment:
             reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
             advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', place.shown)}"
             raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
+        check(directory)
         log = recover_log(directory, members, encode_frames(self._database, self.pages))
         voters = sum(member.role == VOTER for member in members)
         return replace(place.path, place.files, log, {}), voters

@@ -116,3 +116,15 @@ def test_a_move_that_another_machine_has_done_is_found_at_the_new_address(site: 
     site.start(1)
     done = on(site, 2, *words, site.nodes[1].home)
     assert (done.code, done.stderr) == (7, Facts("still running", "another machine")), done
+
+
+def test_a_stopped_node_gets_no_change_beside_a_majority(site: Site, tmp_path: Path) -> None:
+    assert within("-s", site.servers, "--yes", "shop", "CREATE TABLE t(a)").code == 0
+    node = site.by_role()[0]  # it certainly has the table
+    site.kill(node.number)
+    change = ["--yes", "shop", "INSERT INTO t VALUES (1)", "--directory"]
+    done = on(site, node.number, *change, node.home)
+    assert (done.code, done.stderr) == (7, Facts("not done", "still running")), done
+    assert within("shop", "SELECT count(*) FROM t", "--directory", node.home).stdout == "0\n"
+    done = within(*change, str(shutil.copytree(node.home, tmp_path / "copy")))
+    assert (done.code, done.stderr) == (0, Facts("warning", "still running")), done

@@ -237,6 +237,8 @@ def _how_to_restart(node: Node, view: View) -> str:
     may_crash = node.release is not None and node.release.may(KEEPS_TRANSACTIONS)  # if it hands over
     if node.is_leader and len(view.voters) > 1 and not may_crash:
         steps.append(f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`.")
+    if sum(bool(other.restart_reason) for other in view.nodes) > 1:
+        steps.append("Take only one node down at a time.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     return " ".join(steps)
 

@@ -6,11 +6,13 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from time import localtime, strftime
+from typing import TYPE_CHECKING
 
 from ...copies.compressed import is_sqlite_file
-from ...datadir.data_owner import why_running
-from ...datadir.data_places import find_data
+from ...datadir.data_owner import is_of_this_machine, owner_of, product_of, why_running
+from ...datadir.data_places import DataPlace, find_data
 from ...datadir.packed import PackedFolder
 from ...datadir.unknown_schema import cannot_read
 from ...errors import ConfigurationError, InterfaceError, Refused
@@ -21,9 +23,14 @@ from ...past.log import Log, open_newest
 from ...past.log_writer import Amendment
 from ...past.opened import FileNode, open_file, open_moment
 from ...past.selection import during, entry_of, estimate_notice
+from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
+from ...wording import listed
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
+
+if TYPE_CHECKING:
+    from ...storage.description import DataDirectory
 
 _ROWS_SHOWN = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
@@ -137,10 +144,10 @@ class Offline:
     log: Log | None  # None for an SQLite file
     readonly: str  # why it cannot be changed, or ""
 
-    def write_changes(self, console: Console, *, may_shrink: bool = False) -> None:
+    def write_changes(self, console: Console, cluster: str | None, *, unsafe: bool) -> None:
         """If the database was changed, add that to the node's log as a transaction. Show it and ask first.
 
-        Raises Refused, and otherwise as Amendment.write does.
+        `cluster`: its name, if the user gave one. Raises Refused, and otherwise as Amendment.write does.
         """
         log = self.log
         if log is None or self.readonly or not self.node.has_changed():
@@ -156,14 +163,37 @@ class Offline:
             console.notice(f"and {len(rows) - _ROWS_SHOWN} more rows")
         if not rows:
             console.notice(f"no row is changed, but {len(amendment.pages)} pages of the database are")
-        if amendment.shrinks and not may_shrink:
+        if amendment.shrinks and not unsafe:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
         console.caveat(f"what only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
-        backup, voters = amendment.write(log.place)
+        backup, voters = amendment.write(log.place, partial(_ask_the_others, console, log.place, cluster, unsafe))
         show_steps(console, f"written: {directory}", _restart_steps(directory, voters))
         console.notice(f"the directory as it was before: {backup}")
+
+
+def _ask_the_others(console: Console, place: DataPlace, cluster: str | None, unsafe: bool, data: DataDirectory) -> None:
+    """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data."""
+    from ...datadir.other_members import ask_members  # only a change needs these
+    from ..datadir.ways_to_members import ways_to_members
+
+    product = product_of(owner_of(place.files), data, place.shown, cluster)
+    console.progress("asking the other members")
+    with explained("ask", "the other members"):
+        ways = ways_to_members(place.path, product, cluster, console.environment.variables)
+        answers = ask_members(data.members, ways)
+    if answers.sign_of_life:
+        problem = f"the cluster is still running: {answers.sign_of_life}"
+        is_copy = not any(is_of_this_machine(member.address) for member in data.members)
+        if not (is_copy or unsafe):
+            raise Refused(
+                f"not done: {problem}",
+                advice="Run the SQL on the cluster, or stop the nodes on all machines. To change a copy, use --unsafe.",
+            )
+        console.warning(f"{problem}. Never start a node with this data where it can reach that cluster")
+    elif unknown := [*answers.answering, *answers.listening, *answers.unreached]:
+        console.caveat(f"not known to be stopped: {listed(unknown)}. Make sure of that before you start this node")
 
 
 def _restart_steps(directory: str, voters: int) -> list[str]:

@@ -197,7 +197,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
             interpreter.is_guarded = False  # the nodes are stopped, and Kubernetes reads all rows anew when they start
             code = feed(interpreter, call, statements)
         if code == ExitCode.OK:
-            data.write_changes(output, may_shrink=values["unsafe"])
+            data.write_changes(output, values["cluster"], unsafe=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
             output.notice(f"nothing can be changed: {data.readonly}")
         elif data.node.has_changed():
