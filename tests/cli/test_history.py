@@ -176,6 +176,7 @@ def test_a_time_outside_the_calendar_is_bad_input(home: str, typed: str) -> None
     assert within("history", "--directory", home, "--until", typed).code == 2
 
 
+@pytest.mark.usefixtures("no_route_out")
 def test_foreign_keys_act_on_stopped_data_as_on_a_node(home: str) -> None:
     def write(sql: str) -> int:
         return within("--directory", home, "--yes", "library", sql).code
@@ -200,6 +201,7 @@ def test_an_archive_cannot_be_changed(home: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("voters", "others"), [(2, "one other voter"), (3, "one other voter"), (5, "2 other voters")])
+@pytest.mark.usefixtures("no_route_out")
 def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, others: str) -> None:
     members = tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in range(1, voters + 1))
     entry = 1, CONFIGURATION, encode_configuration(Configuration(members, 6))

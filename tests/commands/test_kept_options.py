@@ -19,6 +19,7 @@ from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.kept_options import missing_options
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
+from dqshell.config.merged import Configuration
 from dqshell.driver import Session
 from dqshell.errors import Busy
 from dqshell.kube.kubectl import kubectl
@@ -192,7 +193,7 @@ def test_advice_reaches_a_cluster_with_tls(tls_cluster: Sandbox, database: str, 
 def test_what_a_read_only_cluster_from_the_configuration_needs(words: str, added: str) -> None:
     given = {"cluster": "prod"}
     config = ConfigFile("config.toml", '[clusters.prod]\nservers = "a.invalid:1"\nread_only = true')
-    chosen = settings.cluster(given, {}, config)
+    chosen = settings.cluster(given, {}, Configuration(config))
     assert missing_options({**given, "settings": chosen}, words.split()) == added.split()
     assert "--no-readonly" not in missing_options({**given, "settings": chosen, "readonly": True}, words.split())
 
