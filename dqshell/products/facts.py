@@ -84,6 +84,28 @@ class Listed:
 
 
 @dataclass(frozen=True)
+class TrustTable:
+    """A table of trusted certificates, with the columns id, type and name."""
+
+    name: str
+    fingerprint: str  # the column
+    certificate: str  # the column
+    member_type: int  # in the rows of members; the others are those of clients
+    was_run: bool = True  # False if we know it only from the product's source code
+
+
+@dataclass(frozen=True)
+class Identities:
+    """Where a product's database says who its members are. Their own files must agree with that."""
+
+    table: str  # with the columns id, name and address, and those of `Listed.version`
+    trust: tuple[TrustTable, ...]  # a release has one of these
+    references: tuple[tuple[str, str, str], ...]  # to a member's id, without a foreign key: table, column, condition
+    migrations: str  # the table whose highest `version` is that of the schema
+    unclustered: str  # the address of a server that belongs to no cluster
+
+
+@dataclass(frozen=True)
 class Recovered:
     """A recovery, as far as a product must know it."""
 

@@ -25,7 +25,18 @@ from ..config.schema import Setting
 from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..system.shell_command import shell_command, tool_command
-from .facts import FailureDomain, Heartbeat, Listed, MemberState, Recovered, Service, Tables, UpgradeRequest
+from .facts import (
+    FailureDomain,
+    Heartbeat,
+    Identities,
+    Listed,
+    MemberState,
+    Recovered,
+    Service,
+    Tables,
+    TrustTable,
+    UpgradeRequest,
+)
 from .product import Product, has_columns
 
 if TYPE_CHECKING:
@@ -38,11 +49,15 @@ _OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
-# Where the certificate of a member is: the table, the columns that we need, the one with the certificate, and the
-# `type` of the members' rows. LXD has moved it in 5.21, into JSON.
-_CERTIFICATES = (
-    ("certificates", "type name certificate", "certificate", 2),
-    ("identities", "type name metadata", "metadata", 3),
+_IDENTITIES = Identities(
+    table="nodes",
+    trust=(
+        TrustTable("certificates", "fingerprint", "certificate", member_type=2),
+        TrustTable("identities", "identifier", "metadata", member_type=3, was_run=False),  # LXD 5.21, as JSON
+    ),
+    references=(("warnings", "entity_id", "entity_type_code = 10"),),
+    migrations="schema",
+    unclustered="0.0.0.0",
 )
 
 
@@ -56,6 +71,7 @@ class _Family(Product):
     signs = (frozenset(["nodes", "nodes_roles"]),)
     noise = ("nodes.heartbeat",)
     member_tables = ("nodes", "nodes_roles", "nodes_failure_domains", "config", "certificates", "identities")
+    identities = _IDENTITIES
     local_list = _LOCAL
     manages = True
     keeps_role = True
@@ -245,9 +261,10 @@ class _Incus(_Family):
 
 def _certificate_sql(tables: Tables) -> str:
     """The expression for the certificate of the member `n`."""
-    for table, needed, column, kind in _CERTIFICATES:
-        if has_columns(tables, table, needed):
-            return f"(SELECT {column} FROM {table} WHERE type = {kind} AND name = n.name ORDER BY rowid DESC)"
+    for trust in _IDENTITIES.trust:
+        if has_columns(tables, trust.name, f"type name {trust.certificate}"):
+            condition = f"type = {trust.member_type} AND name = n.name"
+            return f"(SELECT {trust.certificate} FROM {trust.name} WHERE {condition} ORDER BY rowid DESC)"
     return "NULL"
 
 

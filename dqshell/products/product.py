@@ -12,7 +12,7 @@ from ..config.profiles import Absent, Denied, exists, root
 from ..config.schema import Setting
 from ..storage.files import Folder
 from ..system.shell_command import shell_command
-from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
+from .facts import Identities, Listed, Recovered, Service, Tables, UpgradeRequest
 
 # Names of columns and of settings whose values are secret, in every product.
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
@@ -46,6 +46,7 @@ class Product:
 
     member_tables: ClassVar[tuple[str, ...]] = ()  # whose columns `members_sql` needs to know
     model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
+    identities: ClassVar[Identities | None] = None  # None if a restore cannot put other members into a backup
     local_list: ClassVar[str] = ""  # what `local_members` reads
     manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
     takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
