@@ -111,14 +111,31 @@ class SqliteFile:
         while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.name):
             yield rows
 
+    def query(self, sql: str, params: Sequence[str] = ()) -> list[tuple[Value, ...]]:
+        return _ask_sqlite(self._read(sql, params).fetchall, self.name)
+
+    def amend(self, statements: Sequence[tuple[str, Sequence[Value]]]) -> None:
+        """Run these statements on a private copy, and read from that from now on. The file stays as it is."""
+        original, self._connection = self._connection, sqlite3.connect("", isolation_level=None)
+        self._connection.text_factory = original.text_factory
+        try:
+            original.backup(self._connection)
+            for sql, params in statements:
+                self._connection.execute(sql, params)
+        except sqlite3.Error as error:
+            raise Error(
+                f"cannot change a temporary copy of {self.name}: {error}", advice="Nothing was restored."
+            ) from None
+        finally:
+            original.close()
+        self._read_schema()
+
     def _read_schema(self) -> None:
         """Read the size, the settings and the schema into the attributes."""
         pages, free, length = (self._read(f"PRAGMA {name}").fetchone()[0] for name in _SIZE)
         self.size = int(pages - free) * int(length)
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
-        self.schema = schema = SchemaReader(
-            lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.name)
-        )
+        self.schema = schema = SchemaReader(self.query)
         everything = schema.objects()
         self.staged = staged_among([item.name for item in everything if item.kind == "table"])
         ours = {TABLE, *self.staged}
