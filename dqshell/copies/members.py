@@ -1,0 +1,231 @@
+"""Keep a restore from locking an application's members out of their own cluster.
+
+Such an application lists its members in its database, and a backup has the list of its time. A running member goes by
+what it has read before, so the harm may show only at its next start.
+
+    a member ...                          LXD and Incus           microcluster and Juju
+    is unchanged                          the file's rows         the file's rows
+    has another name, address or key      it keeps its identity   refused
+    is only in the cluster                refused                 refused
+    is only in the file                   a warning               a warning
+
+A member that the file lacks cannot simply be kept: it would have no settings for the file's storage pools and networks.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from .. import products
+from ..driver import Session
+from ..errors import Refused
+from ..products.facts import Identities, Listed
+from ..system.shell_command import shell_command
+from ..wording import listed
+from . import member_edits
+from .restore import content_of
+from .roster import Pair, Roster, identity, pair_up, read_roster
+from .sqlite_file import SqliteFile
+from .unfinished import UNFINISHED
+
+
+class MemberCheck:
+    """Compares the members in the file `source` with those in the database of a session. Its methods raise Error."""
+
+    def __init__(self, session: Session, source: SqliteFile, warn: Callable[[str], None]) -> None:
+        self._session = session
+        self._source = source
+        self._warn = warn
+        self._product = products.PLAIN
+        self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
+        self._compared: list[Listed] = []
+
+    def reconcile(self) -> None:
+        """Make `source` read as if it had today's members, or raise Refused. Changes neither file nor database."""
+        database, known = self._session.database, self._session.network.product
+        if database not in products.DATABASES:
+            return
+        tables = content_of(self._session)
+        product = products.by_tables(tables, known) or products.by_tables(self._source.content, known)
+        if product is None or product.database != database or not product.member_tables:
+            return
+        self._product = product
+        if live := self._read_live():
+            self._compared = live.members
+            self._compare(live)
+        elif known:
+            self._warn(
+                f"not checked: whether {self._source.name} has the present members of {product.title}, because "
+                f"{database} does not say who they are. If it has others, they will refuse each other"
+            )
+
+    def check_unchanged(self) -> None:
+        """Call this after the question, which may have waited for long."""
+        if not self._compared:
+            return
+        live = self._read_live()
+        if live is None or list(map(identity, live.members)) != list(map(identity, self._compared)):
+            raise _refusal(f"the members of {self._product.title} have changed in the meantime", "Try again.")
+
+    def _read_live(self) -> Roster | None:
+        """Only the members that run this cluster's nodes. So a copy in a sandbox has none, and gives None."""
+        session = self._session
+        if session.is_missing():
+            return None
+        live = read_roster(lambda sql, params: session.run(sql, params).fetchall(), self._product)
+        if live is None and UNFINISHED in content_of(session):  # an earlier restore has saved and dropped the list
+            _, *saved = next(iter(session.run(f"SELECT * FROM {UNFINISHED}").fetchall()), [""])
+            if saved and os.path.isfile(str(saved[0])):
+                with SqliteFile(str(saved[0]), str) as old:
+                    live = read_roster(old.query, self._product)
+        if live is None:
+            return None
+        with session.network.connect(session.node or session.addresses[0]) as leader:
+            self._nodes = {node.id: node.address for node in leader.cluster()}
+        members = list(filter(self._has_node, live.members))
+        return replace(live, members=members) if members else None
+
+    def _has_node(self, member: Listed) -> bool:
+        if member.id is None:
+            return member.address in self._nodes.values()
+        # The id is not enough, because the first node of most clusters has the same. Juju's addresses have no port.
+        return self._nodes.get(member.id, "").rpartition(":")[0].strip("[]") == member.address
+
+    def _compare(self, live: Roster) -> None:
+        product, file = self._product, self._source.name
+        saved = read_roster(self._source.query, product)
+        if saved is None or not saved.members:
+            raise _refusal(
+                f"{file} has no list of the members of {product.title}, which could not start with it",
+                f"Name a backup of {product.database}.{self._how_to_look()}",
+            )
+        self._refuse_newer(saved, live)
+        pairs = pair_up(saved, live, product)
+        unpaired = [member for member in saved.members if all(member is not old for old, _ in pairs)]
+        joined = [member for member in live.members if all(member is not new for _, new in pairs)]
+        if joined:
+            raise self._lacks(joined, saved, unpaired)
+        for member in unpaired:
+            if taken := [one for one in live.members if member.name == one.name or member.address == one.address]:
+                raise _refusal(
+                    f"the member {_named(taken)} has the name or the address that another one has in {file}",
+                    self._how_to_rebuild(saved),
+                )
+        if product.identities:
+            self._keep_identities(product.identities, saved, live, pairs)
+        else:
+            self._refuse_changed(pairs)
+        for member in unpaired:
+            if not member.is_pending and not self._has_node(member):
+                remove = product.how_to_remove(member.name, member.address, is_lost=True)
+                self._warn(
+                    f"{file} has the member {_named([member])}, which is not in this cluster. {product.title} will "
+                    f"list it as offline. To remove it with all its objects after the restore, {remove}"
+                )
+        if _release(saved) < _release(live):
+            self._warn(
+                f"{file} is from an older release of {product.title}. After the restore, restart {product.title} on "
+                "all members at the same time, so that it upgrades the database. Requests may fail until then"
+            )
+
+    def _refuse_newer(self, saved: Roster, live: Roster) -> None:
+        ours, theirs = _release(live), _release(saved)
+        if self._product.identities:  # the API's version comes last, and can be put right
+            ours, theirs = ours[:-1], theirs[:-1]
+        if ours and theirs > ours:
+            title = self._product.title
+            raise _refusal(
+                f"{self._source.name} is from a newer release of {title}, so these members could not start with it",
+                f"Upgrade {title} on all members, and run the restore again.",
+            )
+
+    def _keep_identities(self, identities: Identities, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> None:
+        title, file = self._product.title, self._source.name
+        edits = {
+            "names": list(member_edits.set_column(identities.table, "name", pairs)),
+            "addresses": list(member_edits.set_column(identities.table, "address", pairs)),
+            "API versions": list(member_edits.lower_versions(identities.table, pairs)),
+            "ids": list(member_edits.renumber(identities, saved, pairs, self._source.schema)),
+        }
+        if live.trust is None:
+            self._warn(
+                f"not checked: whether {file} has the members' certificates, which dqshell does not find in "
+                f"{self._product.database}. If it has others, the members will refuse each other"
+            )
+        elif live.trust == saved.trust:
+            edits["certificates"] = list(member_edits.replace_certificates(live.trust, saved, live, pairs))
+        elif not live.certificates.keys() <= saved.certificates.keys():
+            raise _refusal(
+                f"{file} lacks the members' certificates, and its release of {title} keeps them in another form",
+                "Build the cluster with the release that made the backup, restore it there, and upgrade afterwards.",
+            )
+        kept = [what for what, statements in edits.items() if statements]
+        if not kept:
+            return
+        self._source.amend([edit for statements in edits.values() for edit in statements])
+        text = f"the members of {title} keep their present {listed(kept)}, which differ from those in {file}"
+        for old, new in pairs:
+            if old.name != new.name:
+                text += f". What belonged to {old.name} will belong to {new.name}"
+        if live.trust and not live.trust.was_run:
+            text += f". That was not tested with this release of {title}"
+        self._warn(text)
+
+    def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
+        if changed := [new for old, new in pairs if identity(old) != identity(new)]:
+            raise _refusal(
+                f"{self._source.name} has another name, address, id or certificate for {_named(changed)}, so the "
+                f"members of {self._product.title} may refuse each other",
+                self._without_identities(),
+            )
+
+    def _lacks(self, joined: Sequence[Listed], saved: Roster, unpaired: Sequence[Listed]) -> Refused:
+        product = self._product
+        what = f"{self._source.name} does not list {_named(joined)} among the members of {product.title}"
+        if not product.identities:
+            return _refusal(f"{what}. Such a member may never start again", self._without_identities())
+        what += ". Such a member would never start again"
+        if unpaired == saved.members:
+            return _refusal(what, self._how_to_rebuild(saved))
+        advice = (
+            "Use a newer backup, or remove each such member, restore, and let it join again. To remove it, export "
+            "and delete its instances, go to another member, and run:"
+        )
+        advice += "".join(f"\n  {product.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
+        if gone := [member.name for member in unpaired if not member.is_pending]:
+            advice += f"\nIf it has taken the place of {' or '.join(gone)}, rename it to that instead."
+        return _refusal(what, advice)
+
+    def _how_to_rebuild(self, saved: Roster) -> str:
+        if not self._product.identities:
+            return self._without_identities()
+        names = listed([member.name for member in saved.members if not member.is_pending])
+        return f"If this is the right backup, rename or add members until the cluster has {names}, and try again."
+
+    def _without_identities(self) -> str:
+        return (
+            "Use a backup that was made with the present members, or recover the old cluster from an archive. "
+            f"Restoring into other members was not tested with {self._product.title}.{self._how_to_look()}"
+        )
+
+    def _how_to_look(self) -> str:
+        if self._source.is_piped:
+            return ""
+        look = shell_command("dqshell", "--directory", self._source.path)
+        return f" To read the file without restoring it, run:\n  {look}"
+
+
+def _release(roster: Roster) -> tuple[int, ...]:
+    """Numbers that grow with the release: those of the schema, and last that of the API."""
+    newest = max(tuple(member.version.values()) for member in roster.members)
+    return (max(roster.schema, newest[0]), *newest[1:]) if newest else ()
+
+
+def _named(members: Sequence[Listed]) -> str:
+    return listed([f"{member.name} ({member.address})" for member in members])
+
+
+def _refusal(what: str, advice: str) -> Refused:
+    return Refused(what, advice=f"Nothing was restored. {advice}")
