@@ -12,6 +12,7 @@ from ...cluster.readiness.application import wait_after_restore
 from ...copies import backup, piping, restore
 from ...copies.companions import manifest_of
 from ...copies.compressed import unpacked
+from ...copies.members import MemberCheck
 from ...copies.obstacles import check_restorable
 from ...copies.sqlite_file import SqliteFile
 from ...copies.unfinished import restore_command
@@ -34,6 +35,9 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
     with _open(call, file) as source, _session(call, database) as session:
         # A pipe brings no manifest, and what `backup -` has written must come back as it was.
         is_backup = source.is_piped or backup.has_manifest(file)
+        members = MemberCheck(session, source, console.warning)
+        if force:
+            members.reconcile()
         _warn_of_kubernetes(console, session)
         plan = restore.plan(session, source, force, is_backup, console.progress)
         if save_first:
@@ -52,6 +56,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         # The values in a backup were in a cluster before; those of another file may be a new danger.
         if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
             console.confirm(str(plan))
+        members.check_unchanged()
         begun = console.clock()
         plan.prepare()
         saved = _save_old_content(call, database) if plan.must_save else ""
