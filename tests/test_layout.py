@@ -48,7 +48,7 @@ MAY_IMPORT = {
     "output": {"render", "cluster", "driver", "config", "system"},
     "render": set[str](),
     "sandbox": {"cluster", "driver", "config", "system"},
-    "copies": {"datadir", "cluster", "driver", "wire", "storage", "system"},
+    "copies": {"datadir", "cluster", "products", "driver", "wire", "storage", "system"},
     "datadir": {"cluster", "products", "driver", "wire", "storage", "system"},
     "cluster": {"products", "driver", "wire", "storage", "system"},
     "driver": {"products", "wire", "config", "system"},
