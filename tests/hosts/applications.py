@@ -36,6 +36,10 @@ class Application(ABC):
             self.acknowledged.append(name)
         return is_stored
 
+    def continue_from(self, lost: Application) -> None:
+        """Expect the objects of a lost cluster, and write none of their names again."""
+        self.acknowledged, self._numbers = lost.acknowledged, lost._numbers
+
     def check(self, *hosts: Host) -> None:
         """These hosts, or all, are one cluster: each accepts a write, and then has all that was ever acknowledged."""
         for host in hosts or self.hosts:
