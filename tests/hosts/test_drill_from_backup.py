@@ -182,6 +182,6 @@ def test_backups_of_other_releases(rack: Rack, kind: type[Incus]) -> None:
     assert "at the same time" in restore(application, one).err
     for host in application.hosts:
         host.as_root(f"systemctl restart --no-block {kind.name}")
-    query = f"timeout 10 {kind.admin} sql global 'SELECT count(*) FROM schema'"
+    query = f"{kind.admin} waitready --timeout 10; {kind.admin} sql global 'SELECT count(*) FROM schema'"
     wait_for(lambda: "2" in one.as_root(query, code=None).out.split(), "the migration", 180)
     application.check()
