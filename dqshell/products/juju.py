@@ -18,6 +18,7 @@ from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.shell_command import shell_command
 from .facts import Listed, Tables
+from .member_files import MemberFiles, app_files
 from .product import Product, force_if, has_columns
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
@@ -34,6 +35,13 @@ class Juju(Product):
 
     database = "controller"
     data = "dqlite"
+    files = MemberFiles(
+        data,
+        public=app_files(data),
+        secret=("runtime.conf", "agents/*/*.conf", "system-identity", "server.pem"),
+        needed=("*.conf",),
+        elsewhere="its agents' programs, its object store, and MongoDB",
+    )
     signs = (frozenset(["controller_node"]), frozenset(["change_log", "change_log_namespace"]))
     noise = ("lease.start", "lease.expiry", "change_log", "change_log_witness")
     secrets = (

@@ -11,7 +11,10 @@ from ..config.profiles import demand
 from ..config.schema import Setting
 from ..system.shell_command import shell_command, tool_command
 from .facts import Recovered, Service
+from .member_files import MemberFiles, app_files
 from .product import Product, force_if
+
+_BACKEND = "var/kubernetes/backend"
 
 
 class Kubernetes(Product):
@@ -43,6 +46,13 @@ class Kubernetes(Product):
 
 class _MicroK8s(Kubernetes):
     control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
+    files = MemberFiles(
+        _BACKEND,
+        public=(*app_files(_BACKEND), "certs/*.crt", "certs/*.template"),
+        secret=(f"{_BACKEND}/*.key", "certs/*.key", "credentials/*", "args/*"),  # arguments may have passwords
+        needed=(f"{_BACKEND}/cluster.crt", f"{_BACKEND}/cluster.key", "certs/ca.crt", "certs/ca.key"),
+        elsewhere="the contents of volumes and images",
+    )
 
     def service(self, directory: str) -> Service:
         start, stop = tool_command("microk8s", "start"), tool_command("microk8s", "stop")
@@ -58,6 +68,12 @@ class _MicroK8s(Kubernetes):
 
 class _Canonical(Kubernetes):
     control_plane = ("k8s.k8s-dqlite", "k8s.kube-apiserver")
+    files = MemberFiles(
+        public=app_files(),
+        secret=("*.key",),
+        needed=("cluster.crt", "cluster.key"),
+        elsewhere="the cluster k8sd, /etc/kubernetes, the services' arguments, and the contents of volumes and images",
+    )
 
     @property
     def folder(self) -> str:

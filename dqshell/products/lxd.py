@@ -37,6 +37,7 @@ from .facts import (
     TrustTable,
     UpgradeRequest,
 )
+from .member_files import MemberFiles
 from .product import Product, has_columns
 
 if TYPE_CHECKING:
@@ -68,6 +69,16 @@ class _Family(Product):
     upgrade = UpgradeRequest(("/internal/database",), tls_1_3=True)
     data = "database/global"
     beside = f"../{_LOCAL}"
+    files = MemberFiles(
+        data,
+        public=(f"database/{_LOCAL}", "server.crt", "cluster.crt", "server.ca", "cluster.ca", "ca.crl"),
+        secret=("server.key", "cluster.key"),
+        databases=(f"database/{_LOCAL}",),
+        needed=(f"database/{_LOCAL}", "server.crt", "server.key"),
+        needed_in_cluster=("cluster.crt", "cluster.key"),
+        elsewhere="the contents of instances, volumes and images",
+        is_tested=True,
+    )
     signs = (frozenset(["nodes", "nodes_roles"]),)
     noise = ("nodes.heartbeat",)
     member_tables = ("nodes", "nodes_roles", "nodes_failure_domains", "config", "certificates", "identities")

@@ -24,6 +24,7 @@ from ..system import small_files
 from ..system.shell_command import tool_command
 from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
+from .member_files import MemberFiles, app_files
 from .product import Product, force_if, has_columns
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
@@ -39,6 +40,13 @@ class Microcluster(Product):
     upgrade = UpgradeRequest(("/core/internal/database", "/cluster/internal/database"), checks_host=True)
     data = "database"
     beside = f"../{_DAEMON}"
+    files = MemberFiles(
+        data,
+        public=(*app_files(data), _DAEMON, f"{_TRUSTSTORE}/*.yaml", "*.crt", "*.ca", "certificates/*.crt"),
+        secret=("*.key", "certificates/*.key"),
+        needed=(_DAEMON, f"{_TRUSTSTORE}/*.yaml", "server.crt", "server.key", "cluster.crt", "cluster.key"),
+        elsewhere="the data and settings of the services that it manages",
+    )
     signs = (frozenset([_MEMBERS]), frozenset([_OLD_MEMBERS]))
     noise = (f"{_MEMBERS}.heartbeat", f"{_OLD_MEMBERS}.heartbeat")
     secrets = ("cluster_configs.value",)  # k8sd's, with the keys of its authorities

@@ -13,6 +13,7 @@ from ..config.schema import Setting
 from ..storage.files import Folder
 from ..system.shell_command import shell_command
 from .facts import Identities, Listed, Recovered, Service, Tables, UpgradeRequest
+from .member_files import MemberFiles, app_files
 
 # Names of columns and of settings whose values are secret, in every product.
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
@@ -39,6 +40,12 @@ class Product:
     data: ClassVar[str] = ""  # dqlite's directory, relative to the product's
     beside: ClassVar[str] = ""  # a file of the family, relative to dqlite's directory
     compresses: ClassVar[bool] = True  # its dqlite compresses snapshots
+    files: ClassVar[MemberFiles] = MemberFiles(
+        public=app_files(),
+        secret=("*.key",),
+        elsewhere="its settings, its other files, and certificates outside its data directory",
+        is_tested=True,
+    )
 
     signs: ClassVar[tuple[frozenset[str], ...]] = ()  # its database has all tables of one of these sets
     noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that is written all the time
@@ -127,6 +134,13 @@ class Product:
         if not existing:
             raise Absent(f"no {' or '.join(places)}")
         return existing
+
+    def root_for(self, former: str, variables: Mapping[str, str]) -> str:
+        """The root of its `files` on this machine, which may have the snap where the `former` one had a package."""
+        roots = [self.files.root_of(self.data_directory(place)) for place in self._places(variables)]
+        if variables.get(self.variable):
+            return roots[0]
+        return next(filter(os.path.isdir, [former, *roots]), former)
 
     def is_beside(self, files: Folder) -> bool:
         """Whether the family's file is beside this data directory."""
