@@ -42,7 +42,7 @@ MAY_IMPORT = {
     "kube": {"past", "render", "copies", "datadir", "cluster", "products", "driver", "system"},
     "files": {"sql", "output", "render", "copies", "cluster", "driver", "config", "system"},
     "sql": {"output", "render", "driver", "config", "system"},
-    "archive": {"past", "datadir", "cluster", "storage", "system"},
+    "archive": {"past", "datadir", "cluster", "products", "storage", "system"},
     "compare": {"past", "copies", "datadir", "cluster", "driver", "storage", "system"},
     "past": {"render", "copies", "datadir", "cluster", "products", "driver", "wire", "storage", "system"},
     "output": {"render", "cluster", "driver", "config", "system"},

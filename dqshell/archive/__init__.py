@@ -4,6 +4,7 @@ An archive is a folder with the files of a data directory, compressed: metadata,
 the code that reads a node's directory reads an archive, too (see datadir/packed.py).
 
     copying        copies the new entries and snapshots of a node
+    member         keeps the application's own files of that node, such as its certificates
     store          writes, merges and removes the files of an archive
     retention      whether runs are frequent enough, and what --keep removes
     survey         tells what an archive has and lacks

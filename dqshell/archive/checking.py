@@ -12,6 +12,8 @@ from ..datadir.database_copies import Copies
 from ..datadir.diagnosis import UNCHECKED
 from ..datadir.inspect import read_and_check
 from ..datadir.packed import SUFFIX, PackedFolder
+from ..datadir.saved_member import product_in
+from ..products import PLAIN, Product
 from ..storage.damage import entries
 from ..storage.names import ClosedSegment
 from ..system.progress import ReportProgress
@@ -26,6 +28,9 @@ class Problems:
     texts: list[str] = field(default_factory=list)
     has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
     unchecked: list[str] = field(default_factory=list)  # what this machine could not check, which is no problem
+    # What the last moment that was rebuilt tells about the application, to judge the member's files by.
+    product: Product = PLAIN
+    addresses: Sequence[str] = ()
 
 
 def check_archive(
@@ -71,6 +76,8 @@ def _check_run(
         progress(f"checking entries {base + 1} to {end}")
         with closing(Copies()) as copies:
             directory = read_and_check(files.during(base, end), copies, progress)
+            problems.product = product_in(copies)
+        problems.addresses = [member.address for member in directory.members]
         for note in directory.notes:
             if note.kind == UNCHECKED:
                 subject = f"{note.file} was not checked completely: " if note.file else ""

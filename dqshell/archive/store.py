@@ -13,6 +13,7 @@ from zlib import crc32
 from ..datadir.file_times import SLACK
 from ..datadir.packed import LAST, SUFFIX, PackedFolder, is_packed
 from ..datadir.packed_file import Mark, pack
+from ..datadir.saved_member import MEMBER
 from ..errors import Error
 from ..past.outline import Outline
 from ..storage.metadata import RaftMetadata, encode_metadata
@@ -64,7 +65,7 @@ class Store:
             pass  # a network share without locks
         names = set(os.listdir(self.path))
         leftovers = {name for name in names if name.endswith(f"{SUFFIX}.partial") or name == f"{_TERM.file}.partial"}
-        if not is_packed(self.path) and (others := names - leftovers - {_TERM.file, _LOST_AND_FOUND}):
+        if not is_packed(self.path) and (others := names - leftovers - {_TERM.file, MEMBER, _LOST_AND_FOUND}):
             raise Error(
                 f"{self.path} contains other files, such as {min(others)!r}",
                 advice="Name a new folder for the archive.",

@@ -45,11 +45,14 @@ UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "d
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
 ASIDE = ".aside"
 
+Texts = Mapping[str, str | bytes | None]
+"""New contents of files, by name. Bytes may be secret, so only the owner can read their file."""
+
 _EXCHANGE = 2  # RENAME_EXCHANGE
 _HERE = -100  # AT_FDCWD
 
 
-def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> str:
+def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> str:
     """Put `log`, made from the files in `source`, into a node's directory. Returns the path of the old directory.
 
     Everything else in the directory is kept, except the files in `texts`, which get new content, or go if that is None.
@@ -289,7 +292,7 @@ def _exchange_in_steps(path: str, other: str) -> None:
     os.rename(aside, other)
 
 
-def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> None:
+def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> None:
     """Write the new directory: the files that are not dqlite's, the `texts`, and the log."""
     os.mkdir(new, 0o700)
     write_new(os.path.join(new, UNFINISHED), b"", None)
@@ -302,7 +305,10 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
         if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING)):
             copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
-        if text is not None:
+        if isinstance(text, bytes):
+            write_new(os.path.join(new, name), text, model)
+            os.chmod(os.path.join(new, name), 0o600)  # nobody else can enter the directory yet
+        elif text is not None:
             old = os.path.join(directory, name)
             own_model = old if os.path.exists(old) else model
             write_new(os.path.join(new, name), text.encode(), own_model)

@@ -5,14 +5,15 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from glob import glob
 
 from .. import products
 from ..cluster.status.node import find_member
 from ..cluster.status.product_members import tables_of, tables_sql
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
-from ..products import Product
+from ..products import PLAIN, Product
 from ..products.facts import Recovered, Tables
 from ..storage.configuration import StoredMember
 from ..storage.description import DataDirectory, Position
@@ -22,6 +23,7 @@ from ..system.atomic_file import explained
 from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
+from ..wording import listed
 from . import recover_directory
 from .app_files import JOIN, belongs_to_app, new_app_files
 from .data_owner import APP, INFO, Owner, owner_of, product_of, why_running
@@ -31,9 +33,11 @@ from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
+from .new_machine import NewMachine
 from .other_members import Answers
 from .packed import PackedFolder
 from .recover_directory import UNREPORTED, mark_of
+from .saved_member import MEMBER, SavedMember, UnusableMember, product_in, read_member
 
 _log = Logger(__name__)
 
@@ -49,6 +53,10 @@ class Home:
     id: int  # of its node; 0 if unknown
     names: Mapping[int, str] = field(default_factory=dict)  # the product's names for the members, by id
     tables: Tables = field(default_factory=dict)  # those of the product's database
+    # Only for a folder of `dqshell archive`:
+    archived: Product | None = None  # the product that it seems to be of
+    saved: SavedMember | None = None  # the member's files in it
+    unusable: str = ""  # why these cannot be read
 
     @property
     def has_sound_databases(self) -> bool:
@@ -82,6 +90,7 @@ class Recovery:
     answers: Answers = field(default_factory=Answers)  # those of the members, once they were asked
     obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
     corrected: list[str] | None = None  # the product's files that were changed, too; None until that has succeeded
+    machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
 
     @property
     def kept(self) -> list[StoredMember]:
@@ -101,6 +110,28 @@ class Recovery:
         return [(old[member.id], member) for member in self.after if member.address != old[member.id].address]
 
     @property
+    def lacks(self) -> list[str]:
+        """The application's files that the member needs, and is known not to have."""
+        if self.machine:
+            return self.machine.lacks
+        return self._not_beside if self._is_in_place else []  # a copy goes back to a machine that we cannot see
+
+    @property
+    def _not_beside(self) -> list[str]:
+        """The needed files that are not in their places around the target."""
+        files = self.product.files
+        root = files.root_of(self.target.path)
+        patterns = files.public + files.secret if root else ()
+        present = [path for pattern in patterns for path in glob(pattern, root_dir=root)]
+        return files.absent(present, is_clustered=len(self.before) > 1)
+
+    @property
+    def _is_in_place(self) -> bool:
+        """Whether the target is the application's own directory."""
+        places = [os.path.realpath(self.product.data_directory(home)) for home in self.product.directories]
+        return os.path.realpath(self.target.path).endswith(tuple(places))
+
+    @property
     def is_apart(self) -> bool:
         """Whether no remaining node has an address of the old cluster, so that neither calls the other."""
         old = {member.address for member in self.before} | self.answers.addresses_in_use
@@ -112,9 +143,7 @@ class Recovery:
         if not (self.answers.sign_of_life and self.is_apart):
             return False
         # The application's own directory holds a copy only if the original runs elsewhere.
-        places = [os.path.realpath(self.product.data_directory(home)) for home in self.product.directories]
-        is_in_place = os.path.realpath(self.target.path).endswith(tuple(places))
-        return not is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
+        return not self._is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
 
     @property
     def splits_the_cluster(self) -> bool:
@@ -159,6 +188,12 @@ class Recovery:
                 f"not read: the data of {', '.join(unread)}. Recover on only one machine: if that was already done "
                 "there, this makes a second cluster"
             )
+        if self.target.unusable:
+            doubts.append(f"not used: {self.target.unusable}")
+        if self.machine:
+            doubts += self.machine.doubts()
+        elif self.lacks:
+            doubts.append(f"this member lacks {listed(self.lacks)}, without which {self.product.title} does not work")
         return doubts
 
     @property
@@ -192,6 +227,8 @@ class Recovery:
         if self.source is not self.target:
             written += f" with the data of {self.source.shown}"
         lines.append(f"to be written: {written}; the old directory is kept beside it")
+        if not (self.machine or self._is_in_place) and (needed := self._not_beside):
+            lines.append(f"not checked: whether the member's machine still has its {listed(needed)}, which it needs")
         if INFO in (texts := self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
@@ -205,7 +242,8 @@ class Recovery:
     def texts(self) -> dict[str, str | None]:
         """The files of go-dqlite's app that change."""
         target = self.target
-        if not belongs_to_app(target.directory, target.owner):
+        had_info = target.saved and INFO in map(os.path.basename, target.saved.files)
+        if not (had_info or belongs_to_app(target.directory, target.owner)):
             return {}
         with explained("read", target.shown, sudo=True):
             return new_app_files(target.directory.files, self.after)
@@ -217,6 +255,7 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
         directory = read_and_check(place.files, copies, progress, to_start=True)
         tables, names = _product_tables(copies, owner)
+        archived = product_in(copies) if isinstance(place.files, PackedFolder) else None
     own = own_member(directory, owner)
     id = own.id if own else owner.id
     shown = place.shown
@@ -231,7 +270,16 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
         directory.last.term,
         [finding.kind for finding in directory.damage],
     )
-    return Home(place.path, shown, directory, owner, id, by_id, tables)
+    home = Home(place.path, shown, directory, owner, id, by_id, tables, archived)
+    if archived:
+        try:
+            with explained("read", shown, sudo=True):
+                home.saved = read_member(place.path)
+        except UnusableMember as error:
+            home.unusable = str(error)
+        if home.saved and home.saved.application:
+            home.archived = home.saved.product
+    return home
 
 
 def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
@@ -254,11 +302,12 @@ def plan(
     moves: Mapping[str, str],
     cluster: str | None = None,
     library: Callable[[], str] = str,
+    variables: Mapping[str, str] | None = None,
 ) -> Recovery:
     """Choose the newest directory, and plan the new cluster.
 
     `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the product that the
-    user named. `library`: as for `inspect`. Raises InterfaceError, Refused.
+    user named. `library`: as for `inspect`. `variables`: the environment. Raises InterfaceError, Refused.
     """
     source = _choose_source(homes)
     before = source.directory.members
@@ -272,11 +321,20 @@ def plan(
     _assign_owners(homes, kept, before)
     target = _choose_target(homes, source, kept)
     product = product_of(target.owner, target.directory, target.shown, cluster)
+    machine = None
+    if target.archived:
+        address = next(member.address for member in kept if member.id == target.id)
+        known = target.archived if product is PLAIN else product
+        machine = NewMachine.plan(known, target.saved, address, variables or {})
+        if not moving:  # a drill must neither be refused for the product's sake, nor keep the old members as spares
+            product = known
+        elif known is PLAIN:  # the address may be part of the path
+            machine = replace(machine, root="")
     after = _new_members(kept, moving, target.id)
     if product.keeps_lost:
         after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
     _check_addresses(after)
-    recovery = Recovery(product, list(homes), source, target, before, after)
+    recovery = Recovery(product, list(homes), source, target, before, after, machine=machine)
     recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.directory) for home in homes})
     recovery.obstacles = _obstacles(recovery, library)
     return recovery
@@ -374,6 +432,8 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
         for diagnosis, is_fatal in check_format(snapshot, library(), recovery.product.compresses):
             if is_fatal:
                 obstacles.append(f"libdqlite on this machine cannot load {snapshot.file}: {diagnosis.finding.what}")
+    if recovery.machine and recovery.moved:
+        obstacles += filter(None, recovery.machine.product.move_objection(recovery.source.tables)[:1])
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
         obstacles.append(f"{finding.file or recovery.source.shown}: {finding.what}. {diagnosis.means}")
@@ -399,7 +459,9 @@ def carry_out(recovery: Recovery) -> str:
     with explained("read", recovery.source.shown, sudo=True):
         log = recover_log(recovery.source.directory, recovery.after)
     target = recovery.target
-    texts = {**recovery.texts(), UNREPORTED: str(log.last.index)}
+    texts: dict[str, str | bytes | None] = {**recovery.texts(), UNREPORTED: str(log.last.index)}
+    if recovery.machine:
+        texts[MEMBER] = recovery.machine.corrected(recovery.for_the_product)
     before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
     with suppress(OSError):  # then the next steps say how to do it
         recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))

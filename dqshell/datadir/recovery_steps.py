@@ -11,6 +11,7 @@ from ..wording import listed, plural
 from .app_files import address_line
 from .data_owner import APP, BARE, CLUSTER, INFO, is_of_this_machine
 from .recovery import Recovery
+from .saved_member import MEMBER
 
 
 def next_steps(recovery: Recovery) -> Iterator[str]:
@@ -19,7 +20,8 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
         yield from _steps_of_a_drill(recovery)
         return
     yield from _before_the_start(recovery)
-    yield from _starting(recovery, recovery.product.service(recovery.target.path).start)
+    root = recovery.machine.root if recovery.machine else ""
+    yield from _starting(recovery, recovery.product.service(root or recovery.target.path).start)
     yield from _about_the_lost(recovery)
     yield from recovery.product.steps_for_lost(recovery.for_the_product)
     yield from _growing(recovery)
@@ -32,6 +34,8 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[str]:
         f"Leave {live} untouched. The application may have these addresses in its own data or settings, so run it on "
         "the copy only where it cannot reach them."
     )
+    if recovery.machine and recovery.machine.files:
+        yield f"If it needs the member's other files, unpack {os.path.join(recovery.target.shown, MEMBER)} there."
     yield from _starting(recovery, "")
     yield "After the drill, stop what you have started. Never add it to the other cluster."
 
@@ -48,13 +52,33 @@ def _before_the_start(recovery: Recovery) -> Iterator[str]:
         )
     if recovery.is_apart and product is not PLAIN:
         yield f"If this is a drill, go on only on a machine from which {product.title} cannot reach the old cluster."
+    machine = recovery.machine
+    if machine and machine.lacks and product.database and product.files.is_tested:
+        save = shell_command("dqshell", "backup", product.database, "FILE", "--directory", target.shown)
+        yield (
+            f"Find this member's {listed(recovery.lacks)}. If you have no copy, skip the other steps, set "
+            f"{product.title} up anew with the members' old names, and restore the backup that this makes: {save}"
+        )
+    if machine and machine.saved:
+        if not is_of_this_machine(first.address):
+            yield f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and go on there."
+        yield from machine.steps(recovered, target.shown)
+        yield from _own_copies(recovery, machine.root or target.shown)
+        return
+    yield from _own_copies(recovery, "the application's directory")
     # A product that keeps the role in a file of its own has a step that puts both back.
     if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not product.keeps_role:
         yield (
             f"Copy {target.shown} back to the machine of {recovered.named(first)}, in place of its data directory. "
             "Move the old one away first, and give the files the same owner."
         )
-    yield from product.steps_before_start(recovered, recovery.corrected is not None)
+    # Files that the user has yet to bring for an archive were not corrected.
+    yield from product.steps_before_start(recovered, recovery.corrected is not None and not machine)
+
+
+def _own_copies(recovery: Recovery, root: str) -> Iterator[str]:
+    if recovery.machine and recovery.lacks:
+        yield f"Make sure that {root} has the member's former {listed(recovery.lacks)}."
 
 
 def _starting(recovery: Recovery, command: str) -> Iterator[str]:
@@ -66,6 +90,10 @@ def _starting(recovery: Recovery, command: str) -> Iterator[str]:
         yield f"Start {named(first)}{how_to_start}. It may abort, at once or later, because {recovery.obstacles[0]}."
         save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
         yield f"If it does, keep the data of all nodes, and save what can be read for a new cluster: {save}"
+    elif recovery.lacks:
+        yield f"Start {named(first)}{how_to_start}. It works only with its former {listed(recovery.lacks, 6)}."
+    elif recovery.machine and not recovery.machine.product.files.is_tested:
+        yield f"Start {named(first)}{how_to_start}. Check its log, because it may need more than an archive has."
     else:
         yield f"Start {named(first)}{how_to_start}. It leads within seconds."
     if not others:
@@ -103,7 +131,8 @@ def _about_the_lost(recovery: Recovery) -> Iterator[str]:
 def _growing(recovery: Recovery) -> Iterator[str]:
     product = recovery.product
     first, *others = recovery.kept
-    if product is PLAIN and recovery.target.owner.kind == BARE:  # no program assigns the roles
+    is_bare = recovery.target.owner.kind == BARE and not recovery.target.saved
+    if product is PLAIN and is_bare:  # no program assigns the roles
         here = ("dqshell", "-s", first.address)
         for member in others:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"

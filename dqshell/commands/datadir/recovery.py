@@ -15,7 +15,6 @@ from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import age
 from ...datadir.losses import NOTHING_LOST
 from ...datadir.other_members import Answers, ask_members
-from ...datadir.packed import PackedFolder
 from ...datadir.recovery import Home, Recovery, carry_out, plan, read_home, running
 from ...datadir.recovery_steps import next_steps
 from ...driver.transport.dial import check_address
@@ -99,7 +98,7 @@ def recover(
     with find_data(paths) as places:
         homes = [_read_settled_home(console, place, dry_run) for place in places]
         _check_product(homes, call.product, force)
-        recovery = plan(homes, nodes, moves, call.product, installed_version)
+        recovery = plan(homes, nodes, moves, call.product, installed_version, call.environment.variables)
         recovery.answers = _ask_all(call, recovery)
         _show_plan(call, recovery, dry_run, force)
         if dry_run:
@@ -227,7 +226,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     if recovery.product is not PLAIN and not recovery.is_drill:
         first = recovery.for_the_product.named(recovery.kept[0])
         console.notice(f"unless a step names another machine, run its command on that of {first}")
-    elif isinstance(recovery.target.directory.files, PackedFolder) and os.stat(before).st_uid == 0:
+    elif recovery.machine and (recovery.is_drill or not recovery.machine.saved) and os.stat(before).st_uid == 0:
         chown = shell_command("chown", "-R", "USER:", "--", shown)
         console.notice(f"the files belong to root; if the node runs as another user, first run here: {chown}")
     _warn_shell(console, before)
@@ -356,7 +355,7 @@ def _check_product(homes: Sequence[Home], cluster: str | None, force: bool) -> N
     newest = max(homes, key=lambda home: age(home.directory))
     product = product_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
-    if command := product.recover_command(newest.path):
+    if not newest.archived and (command := product.recover_command(newest.path)):  # that cannot read an archive
         raise Refused(problem, advice=f"Use its own command, on the machine with the newest data: {command}")
     if not force and (advice := product.recovery_objection()):
         raise Refused(problem, advice=advice)

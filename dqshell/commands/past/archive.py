@@ -15,26 +15,29 @@ import click
 from ...archive.accepted_gaps import accept, lacking
 from ...archive.checking import Problems, check_archive
 from ...archive.copying import ArchiveRun, copy_new
+from ...archive.member import LiveMember
 from ...archive.retention import remove_old, why_too_seldom
 from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
 from ...config.schema import number
 from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder, is_packed
+from ...datadir.saved_member import UnusableMember, lacking_files, read_member
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...past.reach import shown_time
+from ...products import PLAIN, by_name
 from ...render.values import sanitize
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
-from ...wording import counted, readable_size
+from ...wording import counted, listed, readable_size
 from ..data.arguments import only_one
 from ..framework.call import Call
 from ..framework.options import data_options, one_of
 from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
-from ..framework.result import Result
+from ..framework.result import Result, Row
 
 _SETTLED = 0.1  # seconds; several writes in less time may leave the same time
 _UNITS = (
@@ -53,6 +56,7 @@ _UNITS = (
 @click.argument("to", type=PathKind("TO", DIRECTORY.refusal), required=False, metavar="TO")
 @click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval")
 @click.option("--keep", type=Kind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
+@click.option("--with-keys", is_flag=True, help="also keep the member's private keys and other secret files")
 @click.option("--verify", is_flag=True, help="check that every point in time in the archive TO can be restored")
 @click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
 @click.option("--accept-gaps", is_flag=True, help="stop treating the current gaps of the archive TO as a failure")
@@ -63,6 +67,7 @@ def archive(
     *words: str,
     every: int | None,
     keep: str | None,
+    with_keys: bool,
     verify: bool,
     status: bool,
     accept_gaps: bool,
@@ -74,12 +79,15 @@ def archive(
     regularly, or use --every. Each run prints the period that the archive can restore. The exit code is 1 as long as
     the archive has a gap that you have not accepted.
 
+    The archive also keeps the files that make up this member of its application, such as certificates. To come back on
+    a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere.
+
     TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO
     and --at.
 
     Examples:
       dqshell archive /var/lib/app/data /backup/app --keep 30d
-      sudo dqshell -C microk8s archive /backup/microk8s --every 60
+      sudo dqshell -C microk8s archive /backup/microk8s --every 60 --with-keys
       dqshell archive --verify /backup/app
       dqshell archive --status /backup/app -f prometheus
       dqshell archive --accept-gaps /backup/app
@@ -90,7 +98,7 @@ def archive(
     to = words[-1]
     modes = {"--verify": verify, "--status": status, "--accept-gaps": accept_gaps}
     if given := [option for option, is_given in modes.items() if is_given]:
-        asks_to_copy = len(words) != 1 or every or keep
+        asks_to_copy = len(words) != 1 or every or keep or with_keys
         if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
@@ -106,21 +114,22 @@ def archive(
     age = None if keep is None else _read_duration(keep)
     directory = words[0] if len(words) == 2 else call.data_directories()[0]
     if every is not None:
-        _archive_regularly(console, directory, to, age, every, form)
-    return _describe(console, to, form, _archive(console, directory, to, age, None))
+        _archive_regularly(call, directory, to, age, every, form)
+    return _describe(console, to, form, _archive(call, directory, to, age, None))
 
 
 def _archive_regularly(
-    console: Console, directory: str, to: str, age: float | None, every: int, form: str | None
+    call: Call, directory: str, to: str, age: float | None, every: int, form: str | None
 ) -> NoReturn:
     """Copy what is new `every` so many seconds, until the user stops it. Raises InterfaceError."""
+    console = call.console
     seen: object = None
     while True:
         next_run = Deadline(every)
         try:
-            state = _directory_state(directory)
+            state = _directory_state(directory, call.product)
             if state is None or state != seen:
-                _describe(console, to, form, _archive(console, directory, to, age, every))
+                _describe(console, to, form, _archive(call, directory, to, age, every))
                 seen = state
             else:  # nothing is new, but monitoring must see that the archive is up to date
                 note_run(to)
@@ -132,8 +141,9 @@ def _archive_regularly(
         sleep(next_run.left)
 
 
-def _archive(console: Console, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
+def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
     """Copy what is new, and remove what is older than `keep` seconds. Raises Error."""
+    console = call.console
     with ExitStack() as stack:
         place = only_one(stack.enter_context(find_data([directory])), directory)
         if not place.path or is_packed(place.path):
@@ -159,8 +169,23 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
             if keep is not None:
                 for note in remove_old(store, oldest, keep):
                     console.notice(note)
+        _keep_member(console, LiveMember(place.path, call.product), to, call.values["with_keys"])
     note_run(to)
     return copied
+
+
+def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
+    """Raises Error only `with_keys`: whoever may read just the data directory can still archive that."""
+    try:
+        if warning := member.keep_in(to, with_keys):
+            console.warning(warning)
+    except Error as error:
+        problem = f"the entries were copied, but not the member's files: {error.message}"
+        if with_keys:
+            raise Error(problem, advice=error.advice) from None
+        console.warning(problem)
+        if error.advice:
+            console.tell("hint", error.advice, shown=True)
 
 
 def _accept_gaps(console: Console, to: str) -> None:
@@ -255,12 +280,14 @@ def _metrics(to: str, overview: Survey) -> Iterator[str]:
         yield f"dqlite_archive_{name}{{archive={label}}} {value}"
 
 
-def _directory_state(directory: str) -> object:
+def _directory_state(directory: str, named: str | None) -> object:
     """Return a value that changes as soon as the node has written anything; None if it is writing now."""
     with find_data([directory]) as places:
         files = places[0].files
         try:
             times = [(name, files.modified(name)) for name in files.names()]
+            if files.path:
+                times += LiveMember(files.path, named).times()
         except OSError:
             return None
     last_write = max([when for _, when in times], default=0.0)
@@ -279,6 +306,7 @@ def _verify(call: Call, path: str) -> Result:
             span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
             call.tell(f"{path}: every point in time can be restored: {span}")
             restorable.append({"first_entry": first, "last_entry": last})
+        application = _verify_member(call, path, problems)
     for notice in dict.fromkeys(problems.unchecked):
         console.notice(notice)
     for problem in dict.fromkeys(problems.texts):
@@ -293,7 +321,36 @@ def _verify(call: Call, path: str) -> Result:
         restorable=restorable,
         problems=list(dict.fromkeys(problems.texts)),
         unchecked=list(dict.fromkeys(problems.unchecked)),
+        application=application,
     ).with_exit_code(ExitCode.FAILED if problems.texts else ExitCode.OK)
+
+
+def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
+    """Say whether the application could be brought back. Returns None if none is known. Raises OSError."""
+    saved = None
+    try:
+        saved = read_member(path)
+    except UnusableMember as error:
+        problems.texts.append(f"{error}; the next run writes it again")
+    product = by_name(saved.application if saved else None) or by_name(call.product) or problems.product
+    if saved is None and product is PLAIN:
+        return None
+    lacks = lacking_files(product, saved)
+    address = saved.address if saved else ""
+    if not lacks and product is not PLAIN and address and problems.addresses and address not in problems.addresses:
+        lacks = [f"the files of a present member, which {address} is not"]
+    if lacks:
+        call.console.warning(f"{product.title} cannot be brought back from {path} alone: it lacks {listed(lacks)}")
+        advice = "Archive a member with -C and --with-keys, or save these files elsewhere."
+        call.console.tell("hint", advice, shown=True)
+    elif not problems.texts:
+        member = f"the member {address}" if address else "its server"
+        if product.files.is_tested:
+            call.tell(f"{path}: {product.title} can be brought back, with the files of {member}")
+        else:
+            call.tell(f"{path}: it has the files of {member}; whether {product.title} comes back was never tested")
+        call.tell(f"{path}: not included: {product.files.elsewhere}")
+    return {"name": product.name or None, "member": address or None, "lacks": lacks}
 
 
 def _read_duration(text: str) -> float:

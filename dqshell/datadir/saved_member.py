@@ -1,0 +1,128 @@
+"""Read and write member.tar.gz, in which an archive keeps the files that make up a member.
+
+It is an ordinary tar file, so owners and modes survive any tool that copies the archive, and tar puts the files back.
+Its comment, which tar ignores, has the other fields of `SavedMember` as JSON, and the number of the format.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import zlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from io import BytesIO
+from time import time
+from typing import BinaryIO, cast
+
+from .. import products
+from ..products import PLAIN, Product
+from ..storage.files import Folder
+from .database_copies import Copies
+
+MEMBER = "member.tar.gz"
+
+_FORMAT = 1
+_TEXTS = ("application", "address", "root", "owner")
+
+
+@dataclass(frozen=True)
+class SavedFile:
+    content: bytes
+    mode: int = 0o600
+    owner: str = "root:root"  # as chown takes it; names, because the numbers differ on the next machine
+
+
+@dataclass(frozen=True)
+class SavedMember:
+    """The files of one member, and where they were."""
+
+    application: str  # as -C names it; "" for any other program
+    address: str  # of its node; "" if it is not clustered
+    root: str  # the directory that the paths of the files are relative to
+    owner: str  # of the data directory
+    files: Mapping[str, SavedFile]  # by path; at least one
+    withheld: Sequence[str]  # the paths of the secret files that it has, too
+
+    @property
+    def product(self) -> Product:
+        return products.by_name(self.application) or PLAIN
+
+    @property
+    def absent(self) -> list[str]:
+        """The needed files that the member itself did not have."""
+        return self.product.files.absent([*self.files, *self.withheld], is_clustered=bool(self.address))
+
+    def encode(self) -> bytes:
+        import tarfile
+
+        facts = {"format": _FORMAT, **{name: getattr(self, name) for name in _TEXTS}, "withheld": self.withheld}
+        packed = BytesIO()
+        with tarfile.open(fileobj=packed, mode="w:gz", pax_headers={"comment": json.dumps(facts)}) as tar:
+            for path, file in self.files.items():
+                entry = tarfile.TarInfo(path)
+                entry.size, entry.mode, entry.mtime = len(file.content), file.mode, int(time())
+                entry.uname, entry.gname = names = file.owner.split(":")
+                entry.uid, entry.gid = (int(name) if name.isdecimal() else 0 for name in names)
+                tar.addfile(entry, BytesIO(file.content))
+        return packed.getvalue()
+
+
+class UnusableMember(Exception):
+    """The file is damaged, or has a later format."""
+
+
+def read_member(archive: str) -> SavedMember | None:
+    """The member that an archive has, if any. Raises OSError, UnusableMember."""
+    try:
+        with Folder(archive).open(MEMBER) as file:
+            return _decode(file.read())
+    except FileNotFoundError:
+        return None
+
+
+def _decode(packed: bytes) -> SavedMember:
+    import gzip
+    import tarfile
+
+    files = {}
+    try:
+        with tarfile.open(fileobj=BytesIO(gzip.decompress(packed)), mode="r:") as tar:  # tarfile skips gzip's checksum
+            for entry in tar:
+                if not entry.isfile() or {"", ".."} & set(entry.name.split("/")):
+                    raise ValueError("it would be unpacked elsewhere")
+                content = cast(BinaryIO, tar.extractfile(entry)).read()
+                files[entry.name] = SavedFile(content, entry.mode & 0o777, f"{entry.uname}:{entry.gname}")
+            facts = json.loads(tar.pax_headers["comment"])
+        if facts["format"] != _FORMAT:
+            raise UnusableMember(f"{MEMBER}: it needs a newer dqshell")
+        application, address, root, owner = (str(facts[name]) for name in _TEXTS)
+        return SavedMember(application, address, root, owner, files, list(map(str, facts["withheld"])))
+    except (OSError, EOFError, zlib.error, tarfile.TarError, ValueError, KeyError, TypeError):
+        raise UnusableMember(f"{MEMBER}: it is damaged") from None
+
+
+def lacking_files(product: Product, saved: SavedMember | None) -> list[str]:
+    """The files of a member that an archive does not have."""
+    if saved is None or saved.product.files != product.files:
+        return product.files.absent([])
+    return [*saved.absent, *saved.withheld]
+
+
+def product_in(copies: Copies) -> Product:
+    """The product that the tables of these databases suggest, for an archive that does not name one."""
+    for database in sorted(products.DATABASES):
+        if product := products.by_tables([name for (name,) in copies.rows(database, "SELECT name FROM sqlite_master")]):
+            return product
+    return PLAIN
+
+
+def owner_name(status: os.stat_result) -> str:
+    """The user and the group of a file, as chown takes them."""
+    import grp
+    import pwd
+
+    try:
+        return f"{pwd.getpwuid(status.st_uid).pw_name}:{grp.getgrgid(status.st_gid).gr_name}"
+    except KeyError:
+        return f"{status.st_uid}:{status.st_gid}"
