@@ -101,3 +101,14 @@ def test_the_keys_may_be_saved_elsewhere(incus: Incus) -> None:
         elif not step.startswith("Find"):
             follow(incus, host, step)
     check_after_a_reboot(incus)
+
+
+def test_without_the_keys_the_archive_serves_as_a_backup(rack: Rack) -> None:
+    old = Lxd(rack.add(3))
+    host = old.hosts[0]
+    old.check()
+    lose_all_but(old, host, archive_by_timer(old, host, with_keys=False))
+    follow(old, host, recover(old, host)[0].replace("FILE", "lxd.db"))
+    Lxd(old.hosts)  # a new cluster, which must get what the old one has acknowledged
+    host.run("sudo dqshell -C lxd restore --force --yes lxd.db db.bin")
+    check_after_a_reboot(old)
