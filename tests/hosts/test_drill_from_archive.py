@@ -18,7 +18,9 @@ SETTLING = 120  # seconds; members that distrust each other may seem well at fir
 def archive_by_timer(application: Application, host: Host, with_keys: bool) -> str:
     """Returns the folder of the archive."""
     name = application.name if isinstance(application, Incus) else "shop"
-    settings = pages.block("archive", "OPTIONS=") if with_keys else "[Service]\n"
+    settings = "[Service]\n"
+    if with_keys:
+        settings += pages.line("archive", "OPTIONS=") + "\n"
     if isinstance(application, Shop):
         settings += f"Environment=FROM={application.directory(host)}\n"
     host.write(f"/etc/systemd/system/dqshell-archive@{name}.service.d/override.conf", settings)
