@@ -65,7 +65,7 @@ class LiveMember:
         if new.withheld and (old is None or old.withheld != new.withheld):
             return (
                 f"the archive lacks {listed(new.withheld)}, without which {new.product.title} cannot be brought back: "
-                "add --with-keys, or save these secrets elsewhere"
+                "use --with-keys, or save these secrets elsewhere"
             )
         return ""
 
