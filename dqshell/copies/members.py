@@ -211,9 +211,9 @@ class MemberCheck:
         )
 
     def _how_to_look(self) -> str:
-        if self._source.is_piped:
+        if self._source.origin == "-":
             return ""
-        look = shell_command("dqshell", "--directory", self._source.path)
+        look = shell_command("dqshell", "--directory", self._source.name)
         return f" To read the file without restoring it, run:\n  {look}"
 
 

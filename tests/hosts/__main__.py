@@ -44,7 +44,7 @@ def main(*arguments: str) -> int:
         layer = Path(folder, "layer")
         install(build_package(folder), layer)
         try:
-            words += arguments or ["-n", "3", "--dist=worksteal"]
+            words += arguments or ["-n", "5", "--dist=worksteal"]  # most of the time, the tests wait
             return subprocess.call(words, env={**os.environ, "DQSHELL_TEST_HOSTS": str(layer)})
         finally:
             remove_abandoned_groups()

@@ -12,7 +12,7 @@ from tests.hosts import pages
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Done, Host, Rack, power_on, reboot, wait_for
 
-PAGE = "data"
+PAGE = "archive"
 LATER = 120  # seconds; a member goes on trusting the others for a while
 
 both = pytest.mark.parametrize("kind", [Incus, Lxd])
