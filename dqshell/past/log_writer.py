@@ -12,12 +12,12 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import BinaryIO
 
-from ..datadir.data_owner import why_running
+from ..datadir.data_owner import owner_of, why_running
 from ..datadir.data_places import DataPlace
 from ..datadir.recover_directory import replace
+from ..datadir.recovery import Home
 from ..driver import VOTER
 from ..errors import Refused
-from ..storage.description import DataDirectory
 from ..storage.directory import read_directory
 from ..storage.header import JOURNAL_MODE, page_size
 from ..storage.recovery import recover_log
@@ -78,7 +78,7 @@ class Amendment:
         with closing(moment), closing(rows_at(moment, self._database)) as rows:
             return rows.take(dict(self.pages))
 
-    def write(self, place: DataPlace, check: Callable[[DataDirectory], None]) -> tuple[str, int]:
+    def write(self, place: DataPlace, check: Callable[[Home], None]) -> tuple[str, int]:
         """Add the transaction to the log in a stopped node's directory. `check` may raise Refused to prevent it.
 
         Returns the path of the old directory, and the number of voters. Raises Refused if the node runs or its data is
@@ -94,7 +94,7 @@ class Amendment:
             reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
             advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', place.shown)}"
             raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
-        check(directory)
+        check(Home(place.path, place.shown, directory, owner_of(place.files), 0))
         log = recover_log(directory, members, encode_frames(self._database, self.pages))
         voters = sum(member.role == VOTER for member in members)
         return replace(place.path, place.files, log, {}), voters

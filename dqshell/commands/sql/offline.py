@@ -8,12 +8,13 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from time import localtime, strftime
-from typing import TYPE_CHECKING
 
 from ...copies.compressed import is_sqlite_file
-from ...datadir.data_owner import is_of_this_machine, owner_of, product_of, why_running
-from ...datadir.data_places import DataPlace, find_data
+from ...datadir.data_owner import is_of_this_machine, product_of, why_running
+from ...datadir.data_places import find_data
+from ...datadir.other_members import ask_members
 from ...datadir.packed import PackedFolder
+from ...datadir.recovery import Home
 from ...datadir.unknown_schema import cannot_read
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console
@@ -26,11 +27,9 @@ from ...past.selection import during, entry_of, estimate_notice
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
 from ...wording import listed
+from ..datadir.ways_to_members import ways_to_members
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
-
-if TYPE_CHECKING:
-    from ...storage.description import DataDirectory
 
 _ROWS_SHOWN = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
@@ -168,24 +167,22 @@ class Offline:
         inspect = shell_command("dqshell", "inspect", "DIR...")
         console.caveat(f"what only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
-        backup, voters = amendment.write(log.place, partial(_ask_the_others, console, log.place, cluster, unsafe))
+        backup, voters = amendment.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
         show_steps(console, f"written: {directory}", _restart_steps(directory, voters))
         console.notice(f"the directory as it was before: {backup}")
 
 
-def _ask_the_others(console: Console, place: DataPlace, cluster: str | None, unsafe: bool, data: DataDirectory) -> None:
+def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: Home) -> None:
     """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data."""
-    from ...datadir.other_members import ask_members  # only a change needs these
-    from ..datadir.ways_to_members import ways_to_members
-
-    product = product_of(owner_of(place.files), data, place.shown, cluster)
+    members = home.directory.members
+    product = product_of(home.owner, home.directory, home.shown, cluster)
     console.progress("asking the other members")
     with explained("ask", "the other members"):
-        ways = ways_to_members(place.path, product, cluster, console.environment.variables)
-        answers = ask_members(data.members, ways)
+        ways = ways_to_members(home.path, product, cluster, console.environment.variables)
+        answers = ask_members(members, ways)
     if answers.sign_of_life:
         problem = f"the cluster is still running: {answers.sign_of_life}"
-        is_copy = not any(is_of_this_machine(member.address) for member in data.members)
+        is_copy = not any(is_of_this_machine(member.address) for member in members)
         if not (is_copy or unsafe):
             raise Refused(
                 f"not done: {problem}",
