@@ -142,5 +142,6 @@ def _growing(recovery: Recovery) -> Iterator[str]:
         # A node that joins through a stand-by waits forever, because only voters name the leader.
         how_to_add = f" in the application's usual way, and let them join through {first.address}"
         if command := product.add_command():
-            how_to_add = f": {command}"
+            when = f", once {product.title} lists this member as online" if product.has_heartbeats else ""
+            how_to_add = f"{when}: {command}"
         yield f"Add new nodes{how_to_add}. The application makes them voters."

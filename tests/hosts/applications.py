@@ -166,6 +166,9 @@ class Incus(Application):
 
     def join(self, host: Host, member: Host) -> None:
         self._enable(host)
+        # After a recovery, it makes no token until the first heartbeat.
+        status = f"{self.client} cluster show {member.name}"
+        wait_for(lambda: "status: Online" in member.as_root(status, code=None).out, f"{member} to be online")
         token = member.as_root(f"{self.client} cluster add --quiet {host.name}").out.split()[-1]
         cluster = {"enabled": True, "server_address": self.address(host), "cluster_token": token}
         host.as_root(f"{self.admin} init --preseed", stdin=json.dumps({"cluster": cluster}))

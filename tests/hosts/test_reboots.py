@@ -119,8 +119,9 @@ def test_each_machine_asks_before_its_reboot_and_all_are_upgraded(shop: Shop) ->
     def processes() -> set[str]:
         return {host.as_root("systemctl show --property InvocationID shop").out for host in shop.hosts}
 
+    item = shop.acknowledged[0]
     for host in shop.hosts:
-        host.write("/usr/local/bin/shop-selftest", "#!/bin/sh\ncurl --silent localhost:8001/item1 | grep -x item1\n")
+        host.write("/usr/local/bin/shop-selftest", f"#!/bin/sh\ncurl --silent localhost:8001/{item} | grep -x {item}\n")
         host.as_root("chmod +x /usr/local/bin/shop-selftest")
     earlier = processes()
     database = {f"{word} shop": f"{word} {shop.database}" for word in ("backup", "--database")}
