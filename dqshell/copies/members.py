@@ -151,7 +151,7 @@ class MemberCheck:
         }
         if live.trust is None:
             self._warn(
-                f"not checked: whether {file} has the members' certificates, which dqshell does not find in "
+                f"not checked: whether {file} has the members' certificates, since they were not found in "
                 f"{self._product.database}. If it has others, the members will refuse each other"
             )
         elif live.trust == saved.trust:
