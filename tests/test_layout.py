@@ -32,7 +32,7 @@ MAY_IMPORT = {
     "cli": {"repl", "commands", "sql", "output", "render", "sandbox", "products", "driver", "config", "system"},
     "repl": {"commands", "kube", "sql", "output", "render", "cluster", "products", "driver", "config", "system"},
     "commands": {
-        *("monitoring", "kube", "files", "sql", "output", "render", "archive", "compare", "past", "sandbox"),
+        *("monitoring", "kube", "import_export", "sql", "output", "render", "archive", "compare", "past", "sandbox"),
         *("copies", "datadir", "cluster", "products", "driver", "config", "system"),
     },
     "monitoring": {
@@ -40,7 +40,7 @@ MAY_IMPORT = {
         *("config", "system"),
     },
     "kube": {"past", "render", "copies", "datadir", "cluster", "products", "driver", "system"},
-    "files": {"sql", "output", "render", "copies", "cluster", "driver", "config", "system"},
+    "import_export": {"sql", "output", "render", "copies", "cluster", "driver", "config", "system"},
     "sql": {"output", "render", "driver", "config", "system"},
     "archive": {"past", "datadir", "cluster", "products", "storage", "system"},
     "compare": {"past", "copies", "datadir", "cluster", "driver", "storage", "system"},

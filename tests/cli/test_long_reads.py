@@ -17,7 +17,7 @@ import pytest
 from dqshell.copies import by_sql, dump, locked_copy
 from dqshell.driver import Connection, Session
 from dqshell.errors import ConnectionLost
-from dqshell.files import consistent_read
+from dqshell.import_export import consistent_read
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, Running, within

@@ -15,7 +15,7 @@ import pytest
 from dqshell.copies import restore
 from dqshell.copies.sqlite_file import SqliteFile
 from dqshell.driver import Session
-from dqshell.files.importing.first_record import doubt_about_names
+from dqshell.import_export.importing.first_record import doubt_about_names
 from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 

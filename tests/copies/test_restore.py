@@ -26,7 +26,7 @@ from dqshell.errors import (
     Refused,
     TransactionLost,
 )
-from dqshell.files.importing.tokens import Tokens
+from dqshell.import_export.importing.tokens import Tokens
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, leads, wait_until

@@ -11,8 +11,8 @@ import pytest
 from dqshell.copies.dump import CopyOptions
 from dqshell.copies.scratch_copy import CopyReader, Unreadable, scratch_copy
 from dqshell.driver import Session
-from dqshell.files.exporting import _write_rows
-from dqshell.files.nul_texts import WholeTexts
+from dqshell.import_export.exporting import _write_rows
+from dqshell.import_export.nul_texts import WholeTexts
 from dqshell.render.settings import Settings
 from dqshell.wire.rows import compiled
 

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.copies import batches, loading, restore, staging
 from dqshell.errors import Cancelled, Error
-from dqshell.files.importing.tokens import Tokens
+from dqshell.import_export.importing.tokens import Tokens
 from tests.aftermath.client import Client
 from tests.cli.program import within
 from tests.copies.awkward import everything_in

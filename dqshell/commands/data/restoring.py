@@ -19,7 +19,7 @@ from ...copies.unfinished import restore_command
 from ...driver import Session
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted
-from ...files.importing.tokens import Tokens
+from ...import_export.importing.tokens import Tokens
 from ...output.console import Console
 from ...system import directories
 from ...system.atomic_file import explained

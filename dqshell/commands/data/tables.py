@@ -11,13 +11,13 @@ import click
 
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
-from ...files import exporting
-from ...files.importing.plan import ImportPlan
-from ...files.importing.reading import form_of
-from ...files.importing.run import Import
-from ...files.importing.source import ImportSource
-from ...files.importing.tokens import Tokens
-from ...files.marks import EXACT, HEADERLESS, set_mark
+from ...import_export import exporting
+from ...import_export.importing.plan import ImportPlan
+from ...import_export.importing.reading import form_of
+from ...import_export.importing.run import Import
+from ...import_export.importing.source import ImportSource
+from ...import_export.importing.tokens import Tokens
+from ...import_export.marks import EXACT, HEADERLESS, set_mark
 from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.renderer import Write

@@ -57,7 +57,7 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
 
 
 def _import_like_sqlite3(shell: Shell, file: str, table: str, options: dict[str, Any]) -> None:
-    from ...files.importing.like_sqlite3 import DotImport
+    from ...import_export.importing.like_sqlite3 import DotImport
 
     importing = DotImport(shell.session, shell.console, file, table, options)
     shell.position.if_interrupted = importing.interrupted
@@ -68,11 +68,11 @@ def _import_detected(
     shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
 ) -> None:
     """Import as `dqshell import` does, which detects the format."""
-    from ...files.importing.plan import ImportPlan
-    from ...files.importing.reading import form_of
-    from ...files.importing.run import Import
-    from ...files.importing.source import ImportSource
-    from ...files.importing.table import TargetTable
+    from ...import_export.importing.plan import ImportPlan
+    from ...import_export.importing.reading import form_of
+    from ...import_export.importing.run import Import
+    from ...import_export.importing.source import ImportSource
+    from ...import_export.importing.table import TargetTable
 
     skipped_lines, skipped_records = 0, options.get("skip", 0)
     if TargetTable(shell.session, table).columns() is None:
@@ -108,7 +108,7 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     if len(words) in (1, 2) and is_node_address(words[0]):
         _dump_from_node(shell, *words, replace="force" in options)
         return
-    from ...files.dumping import SqlDump
+    from ...import_export.dumping import SqlDump
 
     SqlDump(shell.session, shell.console, words, options).run()
 

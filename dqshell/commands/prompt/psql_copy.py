@@ -8,11 +8,11 @@ from contextlib import nullcontext
 
 from ...driver.bulk.insert import SIZE
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, Refused, interrupted_behind
-from ...files.importing.delimited import DelimitedRecords, Separators
-from ...files.importing.loading import Loading
-from ...files.importing.rows import RowMaker
-from ...files.importing.source import ImportSource
-from ...files.importing.table import TargetTable
+from ...import_export.importing.delimited import DelimitedRecords, Separators
+from ...import_export.importing.loading import Loading
+from ...import_export.importing.rows import RowMaker
+from ...import_export.importing.source import ImportSource
+from ...import_export.importing.table import TargetTable
 from ...output.console import Console
 from ...output.output_file import OutputFile
 from ...render.settings import Settings

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import Error, InterfaceError
-from dqshell.files.importing.delimited import CSV, DelimitedRecords
-from dqshell.files.importing.loading import ReadAhead
-from dqshell.files.importing.rows import Chunk, RowMaker
-from dqshell.files.importing.source import ImportSource
+from dqshell.import_export.importing.delimited import CSV, DelimitedRecords
+from dqshell.import_export.importing.loading import ReadAhead
+from dqshell.import_export.importing.rows import Chunk, RowMaker
+from dqshell.import_export.importing.source import ImportSource
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

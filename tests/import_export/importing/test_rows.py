@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.files.importing.delimited import CSV, DelimitedRecords
-from dqshell.files.importing.rows import RowMaker
-from dqshell.files.importing.table import column_types
+from dqshell.import_export.importing.delimited import CSV, DelimitedRecords
+from dqshell.import_export.importing.rows import RowMaker
+from dqshell.import_export.importing.table import column_types
 from dqshell.render.values import real_text
 from dqshell.wire.values import decode_params
 

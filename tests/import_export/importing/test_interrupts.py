@@ -13,12 +13,12 @@ from openpyxl import Workbook
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Listener, Session
 from dqshell.errors import Cancelled, Error, ExitCode
-from dqshell.files.importing.dialect import Form
-from dqshell.files.importing.plan import ImportPlan
-from dqshell.files.importing.reading import open_records
-from dqshell.files.importing.run import Import
-from dqshell.files.importing.source import ImportSource
-from dqshell.files.importing.tokens import Tokens
+from dqshell.import_export.importing.dialect import Form
+from dqshell.import_export.importing.plan import ImportPlan
+from dqshell.import_export.importing.reading import open_records
+from dqshell.import_export.importing.run import Import
+from dqshell.import_export.importing.source import ImportSource
+from dqshell.import_export.importing.tokens import Tokens
 from dqshell.system import interrupts
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console, said

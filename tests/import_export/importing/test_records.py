@@ -10,14 +10,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.errors import DataError
-from dqshell.files.importing import delimited, escaped
-from dqshell.files.importing import records as reader_of
+from dqshell.import_export.importing import delimited, escaped
+from dqshell.import_export.importing import records as reader_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import BinaryIO
 
-    from dqshell.files.importing.records import Record, Records
+    from dqshell.import_export.importing.records import Record, Records
 
 
 def by_csv(file: BinaryIO) -> Records:

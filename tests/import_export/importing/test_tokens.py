@@ -10,7 +10,7 @@ from dqshell.driver import Connection, Session
 from dqshell.driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS
 from dqshell.driver.sessions.exactly_once.writes import ExactlyOnce
 from dqshell.errors import Busy
-from dqshell.files.importing.tokens import Tokens
+from dqshell.import_export.importing.tokens import Tokens
 
 INSERT = "INSERT INTO t VALUES (1)"
 

@@ -13,9 +13,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.errors import InterfaceError
-from dqshell.files.importing import records as reader
-from dqshell.files.importing.delimited import ASCII, CSV, DelimitedRecords, Separators
-from dqshell.files.importing.table import column_names, create_table
+from dqshell.import_export.importing import records as reader
+from dqshell.import_export.importing.delimited import ASCII, CSV, DelimitedRecords, Separators
+from dqshell.import_export.importing.table import column_names, create_table
 from tests.render.oracle import needs_sqlite3
 
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Listener
-from dqshell.files.importing.reading import form_of, open_records
-from dqshell.files.importing.source import ImportSource
+from dqshell.import_export.importing.reading import form_of, open_records
+from dqshell.import_export.importing.source import ImportSource
 
 if TYPE_CHECKING:
     from pathlib import Path
