@@ -16,13 +16,13 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.backups import backup
 from dqshell.cluster.planning import drain_records
 from dqshell.cluster.status.quorum import Member
 from dqshell.commands.prompt import queries
 from dqshell.config import file as config_file
 from dqshell.config import sandbox
 from dqshell.config.settings import Preferences
-from dqshell.copies import backup
 from dqshell.driver import SPARE, VOTER, ServerInfo
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.exactly_once import token

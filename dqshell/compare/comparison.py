@@ -10,11 +10,11 @@ from array import array
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 
+from ..backups.dump import CopyOptions, Lags, NotSafe, fetch
+from ..backups.followers import leader_for
+from ..backups.scratch_copy import ScratchWriter
 from ..cluster.readiness.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
 from ..cluster.status.target import Target
-from ..copies.dump import CopyOptions, Lags, NotSafe, fetch
-from ..copies.followers import leader_for
-from ..copies.scratch_copy import ScratchWriter
 from ..driver import STANDBY, VOTER, Connection
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut

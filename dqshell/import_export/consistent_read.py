@@ -5,7 +5,7 @@ take any time, and its client may be stopped or killed. So the first line that f
 
     the server survives readers, or the user has a transaction  read in a transaction
     the tables are small                                        the same, but write the output only after its end
-    the database can be copied, and our SQLite can read it      read the copy (see copies/dump.py)
+    the database can be copied, and our SQLite can read it      read the copy (see backups/dump.py)
     otherwise                                                   warn, and read in a transaction
 """
 
@@ -104,8 +104,8 @@ def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
 
 def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Reader | None:
     """A copy of the database on which the plan's queries run. Warns and returns None if there can be none."""
-    from ..copies.dump import CopyOptions, NotSafe  # small tables need none of this
-    from ..copies.scratch_copy import Unreadable, scratch_copy
+    from ..backups.dump import CopyOptions, NotSafe  # small tables need none of this
+    from ..backups.scratch_copy import Unreadable, scratch_copy
 
     limit = session.limits.statement
     deadline = Deadline(inf if limit is None else limit)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from ..copies.unfinished import is_marker, staged_among
+from ..backups.unfinished import is_marker, staged_among
 from ..driver import Session
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import InterfaceError, ProgrammingError

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from time import localtime, strftime, time
 from typing import NamedTuple
 
-from ..copies.compressed import is_sqlite_file
+from ..backups.compressed import is_sqlite_file
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import scratch_database

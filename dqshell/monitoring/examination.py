@@ -10,12 +10,12 @@ from contextlib import suppress
 from functools import partial
 
 from .. import products
+from ..backups import unfinished
 from ..cluster.status import product_members
 from ..cluster.status.kept_connections import borrow
 from ..cluster.status.node import View
 from ..cluster.status.product_health import ProductFindings, judge
 from ..cluster.status.product_members import Membership
-from ..copies import unfinished
 from ..driver import Connection, Network
 from ..driver.routing.databases import look_up
 from ..driver.transport import certificate

@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, contextmanager
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
-from ..copies.compressed import unpacked
+from ..backups.compressed import unpacked
 from ..datadir import soundness
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import open_database, scratch_database

@@ -12,7 +12,7 @@ import re
 import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
 
-from ..copies.unfinished import own_name, staged_among
+from ..backups.unfinished import own_name, staged_among
 from ..datadir.page_file import PageFile, is_machine_failure, scratch_database
 from ..datadir.unknown_schema import missing_function
 from ..driver import Value

@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
 
-from dqshell.copies import restore
+from dqshell.backups import restore
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 

@@ -191,7 +191,7 @@ def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
 
 
 STREAMS = {("import", "file"), ("export", "output"), ("sql", "read")}  # those of the next test
-STREAMS |= {("backup", "file"), ("restore", "file")}  # see tests/copies/test_links_and_pipes.py
+STREAMS |= {("backup", "file"), ("restore", "file")}  # see tests/backups/test_links_and_pipes.py
 
 
 def test_a_dash_is_standard_input_or_output(cluster: Sandbox, database: str) -> None:

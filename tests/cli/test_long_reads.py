@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.copies import by_sql, dump, locked_copy
+from dqshell.backups import by_sql, dump, locked_copy
 from dqshell.driver import Connection, Session
 from dqshell.errors import ConnectionLost
 from dqshell.import_export import consistent_read
@@ -30,7 +30,7 @@ from tests.facts import Facts
 pytestmark = pytest.mark.servers(since="1.18.2")
 
 ROWS = 3000
-# Each of these pasts leads to another way of copying (see copies/dump.py).
+# Each of these pasts leads to another way of copying (see backups/dump.py).
 PASTS = {"new": "", "migrated": "CREATE TABLE x (a); DROP TABLE x;", "auto_vacuum": "PRAGMA auto_vacuum=FULL; VACUUM;"}
 FILL = f"""CREATE TABLE t (n, b); CREATE TABLE u (n); INSERT INTO u VALUES (0); PAST
 WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {ROWS})

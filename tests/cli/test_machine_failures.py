@@ -11,8 +11,8 @@ import pytest
 
 from dqshell.storage.segments import COMMAND
 from tests.archive.recorded_node import RecordedNode
+from tests.backups.test_backup import fill
 from tests.cli.program import Finished, within
-from tests.copies.test_backup import fill
 from tests.facts import Facts
 from tests.small_disk import small_disk
 

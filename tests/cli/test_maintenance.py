@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.backups.dump import dump
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
-from dqshell.copies.dump import dump
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
 from tests.cli.program import Running, within

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.copies import dump, followers, restore
+from dqshell.backups import dump, followers, restore
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.quirks.shrinking import GROW
@@ -144,7 +144,7 @@ def test_a_backup_is_whole_if_the_database_shrinks_meanwhile(
             assert dqshell("-s", ",".join(nodes.addresses), "-y", database, scripts.pop()).code == 0
         return go_on(*arguments)
 
-    monkeypatch.setattr(f"dqshell.copies.dump.{step}", shrink_first)
+    monkeypatch.setattr(f"dqshell.backups.dump.{step}", shrink_first)
     done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
     assert (done.code, dumps, scripts) == (0, [], []), done
     assert rows(tmp_path / "copy.db") in ([(100,)], [(before,)])

@@ -10,8 +10,8 @@ from functools import partial
 
 import pytest
 
+from dqshell.backups import dump
 from dqshell.commands.data import measuring
-from dqshell.copies import dump
 from dqshell.driver import Session
 from dqshell.sql.references import references
 from tests.cli.program import within

@@ -12,8 +12,8 @@ from shutil import which
 
 import pytest
 
-from dqshell.copies import restore
-from dqshell.copies.sqlite_file import SqliteFile
+from dqshell.backups import restore
+from dqshell.backups.sqlite_file import SqliteFile
 from dqshell.driver import Session
 from dqshell.import_export.importing.first_record import doubt_about_names
 from tests.cli.program import command, surroundings, within

@@ -32,7 +32,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "commands/kube/history.py": "a backup of `microk8s dbctl`",
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
     "kube/dbctl.py": "`microk8s dbctl backup` can fail",
-    "copies/companions.py": "Copy both files",
+    "backups/companions.py": "Copy both files",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies.backup import extract, verify
+from dqshell.backups.backup import extract, verify
 from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Error, Refused
 from tests.storage.build import Database, Home, compress, flip, snapshot_data

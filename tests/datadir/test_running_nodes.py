@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies.backup import extract
+from dqshell.backups.backup import extract
 from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.inspect import inspect
 from dqshell.driver import Session

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies.backup import extract, verify
+from dqshell.backups.backup import extract, verify
 from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.inspect import compare, inspect
 from dqshell.driver import Session

@@ -9,13 +9,13 @@ from dataclasses import asdict
 from functools import partial
 from typing import NamedTuple
 
+from ...backups.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
+from ...backups.compressed import unpacked
+from ...backups.dump import CopyOptions
+from ...backups.obstacles import ONLY_A_PART, find_obstacle, tables_in
+from ...backups.piping import scratch_path, send
+from ...backups.unfinished import is_incomplete, staged_among
 from ...cluster.status.lookup import find_node
-from ...copies.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
-from ...copies.compressed import unpacked
-from ...copies.dump import CopyOptions
-from ...copies.obstacles import ONLY_A_PART, find_obstacle, tables_in
-from ...copies.piping import scratch_path, send
-from ...copies.unfinished import is_incomplete, staged_among
 from ...datadir.soundness import check_file
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console

@@ -8,11 +8,11 @@ from functools import partial
 
 import click
 
+from ...backups.dump import CopyOptions
 from ...cluster.status.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
-from ...copies.dump import CopyOptions
 from ...datadir.data_places import find_data
 from ...errors import ExitCode, InterfaceError
 from ...past.lines import lines_of

@@ -6,7 +6,7 @@ import os
 
 import click
 
-from ...copies.dump import CopyOptions
+from ...backups.dump import CopyOptions
 from ...errors import ExitCode, InterfaceError
 from ..framework.call import Call
 from ..framework.options import dry_run_option, exactly_once_option, show_options, yes_option

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
 
+from ...backups.dump import CopyOptions, dump
 from ...cluster.status.lookup import connect_to_leader, find_node
 from ...cluster.status.target import Target
-from ...copies.dump import CopyOptions, dump
 from ...driver import Connection
 from ...errors import ConnectionDropped, NotLeader, ReadCutOff
 from ...output.console import Console
@@ -32,7 +32,7 @@ def dump_files(
     """Copy a database's main file and WAL from `node`, or else the leader, to a directory. Returns paths and sizes.
 
     `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
-    `copies.dump.dump` does.
+    `backups.dump.dump` does.
     """
     copy = partial(
         dump,

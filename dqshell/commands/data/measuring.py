@@ -9,9 +9,9 @@ from dataclasses import replace
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from ...backups.backup import back_up
+from ...backups.dump import CopyOptions, NotSafe, dump
 from ...cluster.status.target import Target
-from ...copies.backup import back_up
-from ...copies.dump import CopyOptions, NotSafe, dump
 from ...datadir.page_file import open_database
 from ...datadir.unknown_schema import skip_unknown
 from ...driver import Session

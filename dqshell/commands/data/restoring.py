@@ -8,14 +8,14 @@ from pathlib import Path
 from tempfile import mkdtemp
 from time import gmtime, strftime
 
+from ...backups import backup, piping, restore
+from ...backups.companions import manifest_of
+from ...backups.compressed import unpacked
+from ...backups.members import MemberCheck
+from ...backups.obstacles import check_restorable
+from ...backups.sqlite_file import SqliteFile
+from ...backups.unfinished import restore_command
 from ...cluster.readiness.application import wait_after_restore
-from ...copies import backup, piping, restore
-from ...copies.companions import manifest_of
-from ...copies.compressed import unpacked
-from ...copies.members import MemberCheck
-from ...copies.obstacles import check_restorable
-from ...copies.sqlite_file import SqliteFile
-from ...copies.unfinished import restore_command
 from ...driver import Session
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from ...copies.compressed import is_sqlite_file
+from ...backups.compressed import is_sqlite_file
 from ...errors import InterfaceError
 from ...past.opened import session_on
 from ...sql.executor import check_reads

@@ -1,7 +1,7 @@
 """Declare what each command may do to a cluster, beyond reading.
 
 The help shows it, and so does docs/reference/footprint.md, which also has the exceptions that depend on the database.
-tests/copies/test_footprint.py records the requests of every command, and fails on any that is not declared here.
+tests/backups/test_footprint.py records the requests of every command, and fails on any that is not declared here.
 """
 
 from __future__ import annotations

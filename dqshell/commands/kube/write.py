@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from ...copies import backup
+from ...backups import backup
 from ...errors import InterfaceError, ProgrammingError
 from ...kube.catalog import ObjectCatalog
 from ...kube.kine import Kine

@@ -115,7 +115,7 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
     """Copy the files of a database from one node, as go-dqlite's shell does."""
-    from ...copies.dump import CopyOptions
+    from ...backups.dump import CopyOptions
     from ..data.fetching import dump_files
 
     session, console = shell.session, shell.console

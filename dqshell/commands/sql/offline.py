@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from time import localtime, strftime
 
-from ...copies.compressed import is_sqlite_file
+from ...backups.compressed import is_sqlite_file
 from ...datadir.data_owner import is_of_this_machine, product_of, why_running
 from ...datadir.data_places import find_data
 from ...datadir.other_members import ask_members

@@ -165,7 +165,7 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
         return True
     if not words or not os.path.isfile(words[0]):
         return False
-    from ...copies.compressed import is_sqlite_file
+    from ...backups.compressed import is_sqlite_file
 
     has_cluster_option = call.values["cluster"] or call.values["servers"]
     if has_cluster_option or (call.names_cluster and "/" not in words[0]):

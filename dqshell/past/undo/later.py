@@ -10,7 +10,7 @@ from bisect import bisect
 from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ...copies.unfinished import staged_among
+from ...backups.unfinished import staged_among
 from ...datadir.packed import PackedFolder
 from ...driver import Value
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns

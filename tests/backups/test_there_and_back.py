@@ -1,6 +1,6 @@
 """Awkward databases are restored, backed up, and restored over themselves. SQLite must find the same in each copy.
 
-The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=300 ./dev test tests/copies/test_there_and_back.py
+The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=300 ./dev test tests/backups/test_there_and_back.py
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies import restore
-from dqshell.copies.backup import publish
+from dqshell.backups import restore
+from dqshell.backups.backup import publish
 from dqshell.system.atomic_file import AtomicFile
+from tests.backups.awkward import everything_in, make_awkward
 from tests.cli.program import within
-from tests.copies.awkward import everything_in, make_awkward
 
 if TYPE_CHECKING:
     from pathlib import Path

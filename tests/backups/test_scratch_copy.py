@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.copies.dump import CopyOptions
-from dqshell.copies.scratch_copy import CopyReader, Unreadable, scratch_copy
+from dqshell.backups.dump import CopyOptions
+from dqshell.backups.scratch_copy import CopyReader, Unreadable, scratch_copy
 from dqshell.driver import Session
 from dqshell.import_export.exporting import _write_rows
 from dqshell.import_export.nul_texts import WholeTexts
@@ -46,7 +46,7 @@ def exported(database: sqlite3.Connection, mode: str, names: list[str]) -> tuple
 @pytest.mark.parametrize("width", [1, 2, 17])
 @pytest.mark.parametrize("last", ["1", "'a' || char(0) || 'b'", "CAST(x'ff' AS TEXT)"])
 def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) -> None:
-    monkeypatch.setattr("dqshell.copies.scratch_copy._PAGE_BYTES", 300)
+    monkeypatch.setattr("dqshell.backups.scratch_copy._PAGE_BYTES", 300)
     chance, names = random.Random(width), [f"c{number}" for number in range(width)]
     modes = ("csv", "tsv", "json", "jsonl", "insert", "list", "html")
     with closing(sqlite3.connect(":memory:")) as database:
@@ -54,7 +54,7 @@ def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) 
         for row in [*(chance.choices(VALUES, k=width) for _ in range(150)), [last] * width]:
             database.execute(f"INSERT INTO t VALUES ({','.join(row)})")
         quick = [exported(database, mode, names) for mode in modes]
-        monkeypatch.setattr("dqshell.copies.scratch_copy.compiled", lambda: None)
+        monkeypatch.setattr("dqshell.backups.scratch_copy.compiled", lambda: None)
         assert quick == [exported(database, mode, names) for mode in modes]
     assert quick[modes.index("jsonl")][0].count("\n") == 151
 

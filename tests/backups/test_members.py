@@ -5,8 +5,8 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.copies import restore
-from dqshell.copies.unfinished import UNFINISHED
+from dqshell.backups import restore
+from dqshell.backups.unfinished import UNFINISHED
 from dqshell.driver import Connection, Session
 from dqshell.output.console import Console
 from tests.cli.program import within

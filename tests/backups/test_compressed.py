@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from tests.addresses import NOBODY
+from tests.backups.awkward import everything_in
+from tests.backups.test_every_backup import as_a_program, dqshell, node
+from tests.backups.test_restore import make
 from tests.cli.program import within
-from tests.copies.awkward import everything_in
-from tests.copies.test_every_backup import as_a_program, dqshell, node
-from tests.copies.test_restore import make
 from tests.facts import Facts
 
 __all__ = ["node"]

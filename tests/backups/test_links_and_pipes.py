@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from tests.addresses import NOBODY
+from tests.backups.awkward import everything_in
+from tests.backups.test_every_backup import as_a_program, dqshell, node
+from tests.backups.test_restore import fetch, make
 from tests.cli.program import command, surroundings, within
-from tests.copies.awkward import everything_in
-from tests.copies.test_every_backup import as_a_program, dqshell, node
-from tests.copies.test_restore import fetch, make
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.repl.terminal import Terminal

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.copies import batches, loading, restore, staging
+from dqshell.backups import batches, loading, restore, staging
 from dqshell.errors import Cancelled, Error
 from dqshell.import_export.importing.tokens import Tokens
 from tests.aftermath.client import Client
+from tests.backups.awkward import everything_in
+from tests.backups.test_every_backup import as_a_program, commands_in, dqshell
+from tests.backups.test_restore import fetch, make, once, run, tables
 from tests.cli.program import within
-from tests.copies.awkward import everything_in
-from tests.copies.test_every_backup import as_a_program, commands_in, dqshell
-from tests.copies.test_restore import fetch, make, once, run, tables
 from tests.facts import Facts
 
 SCHEMA = """

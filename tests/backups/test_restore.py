@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies import restore
-from dqshell.copies.backup import back_up
-from dqshell.copies.dump import dump
-from dqshell.copies.obstacles import check_restorable
-from dqshell.copies.restore import plan
-from dqshell.copies.sqlite_file import SqliteFile
+from dqshell.backups import restore
+from dqshell.backups.backup import back_up
+from dqshell.backups.dump import dump
+from dqshell.backups.obstacles import check_restorable
+from dqshell.backups.restore import plan
+from dqshell.backups.sqlite_file import SqliteFile
 from dqshell.driver import Limits, Search, Session
 from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import (
@@ -435,7 +435,7 @@ def test_the_log_has_the_steps_of_restore_and_backup_and_no_value(
     source, servers = str(tmp_path / "source.db"), ",".join(cluster.addresses)
     with closing(sqlite3.connect(source)) as connection:
         connection.executescript("CREATE TABLE t(v); INSERT INTO t VALUES ('private-1'), ('private-2')")
-    with caplog.at_level("DEBUG", "dqshell.copies"):
+    with caplog.at_level("DEBUG", "dqshell.backups"):
         assert within("restore", "-s", servers, "--yes", source, database).code == 0
         assert within("backup", "-s", servers, database, str(tmp_path / "backup.db")).code == 0
     assert Facts("restored", "2 rows", database) in caplog.messages

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies import restore
-from dqshell.copies.unfinished import UNFINISHED
+from dqshell.backups import restore
+from dqshell.backups.unfinished import UNFINISHED
 from dqshell.driver import Search
+from tests.backups.awkward import everything_in
+from tests.backups.test_restore import fetch, make, run, tables
 from tests.cli.program import within
-from tests.copies.awkward import everything_in
-from tests.copies.test_restore import fetch, make, run, tables
 from tests.facts import Facts
 from tests.repl.terminal import ENTER, Terminal
 

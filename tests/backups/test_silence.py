@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.copies import dump
+from dqshell.backups import dump
 from dqshell.driver import Connection
 from dqshell.driver.node import crashes
 from tests.cli.program import within

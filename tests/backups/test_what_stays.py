@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.copies import restore
+from dqshell.backups import restore
 from dqshell.driver import Session
 from dqshell.driver.quirks.typed_columns import TypedColumns
+from tests.backups import test_swap
+from tests.backups.test_every_backup import as_a_program, commands_in, dqshell
+from tests.backups.test_restore import fetch, make
+from tests.backups.test_swap import FORCE, is_like, stop
 from tests.cli.program import within
-from tests.copies import test_swap
-from tests.copies.test_every_backup import as_a_program, commands_in, dqshell
-from tests.copies.test_restore import fetch, make
-from tests.copies.test_swap import FORCE, is_like, stop
 from tests.facts import Facts
 
 node = test_swap.node

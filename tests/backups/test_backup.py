@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.backups.backup import back_up, verify
+from dqshell.backups.dump import dump
 from dqshell.cluster.status.target import Target
-from dqshell.copies.backup import back_up, verify
-from dqshell.copies.dump import dump
 from dqshell.datadir import soundness
 from dqshell.driver import Connection, Network, Search, Session
 from dqshell.errors import (

@@ -141,7 +141,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def site(nodes: Sandbox, files: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(second_look, "SECONDS", 0.0)
-    monkeypatch.setattr("dqshell.copies.followers.ELECTION_TIMEOUT", 0.0)
+    monkeypatch.setattr("dqshell.backups.followers.ELECTION_TIMEOUT", 0.0)
     monkeypatch.setattr("dqshell.products.DATABASES", ())  # or the name would be taken for that of Juju's
     check.readmit(nodes)
     check.on_leader(nodes, DATABASE, shop.fill, "make the tables")
