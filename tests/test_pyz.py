@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.cli.program import surroundings
+from tests.data_directory.build import Home
 from tests.repl.terminal import Terminal
-from tests.storage.build import Home
 
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox

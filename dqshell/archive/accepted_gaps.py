@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 
-from ..storage.damage import entries
+from ..data_directory.damage import entries
 from ..system.atomic_file import AtomicFile, explained
 
 Gap = tuple[int, int]  # its first and its last entry

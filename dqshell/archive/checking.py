@@ -8,14 +8,14 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import pairwise
 
+from ..data_directory.damage import entries
+from ..data_directory.names import ClosedSegment
 from ..datadir.database_copies import Copies
 from ..datadir.diagnosis import UNCHECKED
 from ..datadir.inspect import read_and_check
 from ..datadir.packed import SUFFIX, PackedFolder
 from ..datadir.saved_member import product_in
 from ..products import PLAIN, Product
-from ..storage.damage import entries
-from ..storage.names import ClosedSegment
 from ..system.progress import ReportProgress
 from .accepted_gaps import accepted_among
 from .survey import part_of

@@ -8,6 +8,18 @@ from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from time import time as now
 
+from ..data_directory.chain import Chain, chain
+from ..data_directory.configuration import decode_snapshot_meta
+from ..data_directory.contents import Fingerprint, fingerprint
+from ..data_directory.damage import Damaged, Finding, entries
+from ..data_directory.directory import read_directory
+from ..data_directory.files import Folder, HeldFolder
+from ..data_directory.log import LogReader
+from ..data_directory.names import LOCK, META, SnapshotName, complete_snapshots
+from ..data_directory.pages import Collector, read_snapshot
+from ..data_directory.segments import Entry
+from ..data_directory.source import ByteSource
+from ..data_directory.start import FIRST_IDS
 from ..datadir.data_places import DataPlace
 from ..datadir.file_times import SLACK
 from ..datadir.packed import LAST
@@ -15,18 +27,6 @@ from ..datadir.packed_file import Mark
 from ..errors import Error
 from ..past.log import elections, open_log
 from ..past.outline import read_effect
-from ..storage.chain import Chain, chain
-from ..storage.configuration import decode_snapshot_meta
-from ..storage.contents import Fingerprint, fingerprint
-from ..storage.damage import Damaged, Finding, entries
-from ..storage.directory import read_directory
-from ..storage.files import Folder, HeldFolder
-from ..storage.log import LogReader
-from ..storage.names import LOCK, META, SnapshotName, complete_snapshots
-from ..storage.pages import Collector, read_snapshot
-from ..storage.segments import Entry
-from ..storage.source import ByteSource
-from ..storage.start import FIRST_IDS
 from ..system.atomic_file import explained
 from ..system.log import Logger
 from ..system.shell_command import shell_command

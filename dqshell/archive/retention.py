@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from ..data_directory.damage import entries
+from ..data_directory.files import Folder
 from ..past.reach import reach_of, shown_time
-from ..storage.damage import entries
-from ..storage.files import Folder
 from ..system.log import Logger
 from ..wording import duration
 from .store import Store

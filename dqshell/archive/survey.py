@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from time import time as now
 
+from ..data_directory.names import ClosedSegment
 from ..datadir.packed import SUFFIX, PackedFolder
-from ..storage.names import ClosedSegment
 from .accepted_gaps import accepted_among
 
 _AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one

@@ -8,9 +8,9 @@ from contextlib import closing, contextmanager, suppress
 from shutil import copyfileobj
 from tempfile import TemporaryFile
 
+from ..data_directory.header import MAGIC
+from ..data_directory.source import PIECE
 from ..errors import Error
-from ..storage.header import MAGIC
-from ..storage.source import PIECE
 from ..system import compression
 from ..system.atomic_file import AtomicFile, explained, scratch_space
 from ..system.interrupts import look

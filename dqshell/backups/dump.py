@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 from typing import BinaryIO
 
 from ..cluster.status.target import Target
+from ..data_directory.header import MAGIC
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
 from ..driver.node.crashes import during_copy, may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
@@ -48,7 +49,6 @@ from ..errors import (
     ProgrammingError,
     ReadCutOff,
 )
-from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.deadline import Deadline
 from ..system.interrupts import sleep

@@ -9,9 +9,9 @@ from io import BufferedReader
 from tempfile import TemporaryDirectory
 from typing import BinaryIO, TextIO
 
+from ..data_directory.header import MAGIC
+from ..data_directory.source import PIECE
 from ..errors import Error
-from ..storage.header import MAGIC
-from ..storage.source import PIECE
 from ..system.atomic_file import explained, scratch_directory, scratch_space
 from ..system.compression import is_compressed
 from ..system.environment import OutputFailed, Reader

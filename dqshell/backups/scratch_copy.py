@@ -10,14 +10,14 @@ from io import FileIO
 from itertools import islice
 from typing import Any
 
+from ..data_directory.damage import Damaged
+from ..data_directory.header import JOURNAL_MODE
+from ..data_directory.pages import read_wal
+from ..data_directory.source import ByteSource
 from ..datadir.page_file import PageFile, scratch_database
 from ..datadir.unknown_schema import THIS_SQLITE, skip_unknown
 from ..driver import Connection, Result
 from ..errors import Error
-from ..storage.damage import Damaged
-from ..storage.header import JOURNAL_MODE
-from ..storage.pages import read_wal
-from ..storage.source import ByteSource
 from ..system.atomic_file import scratch_file, scratch_space
 from ..system.interrupts import look
 from ..system.progress import ReportProgress

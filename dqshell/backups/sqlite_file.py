@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
+from ..data_directory.header import HEADER_SIZE, JOURNAL_MODE, MAGIC, page_count, page_size
 from ..datadir.page_file import open_database
 from ..datadir.soundness import check
 from ..driver import Value
@@ -14,7 +15,6 @@ from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import Error
 from ..sqltext.quoting import fold, quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
-from ..storage.header import HEADER_SIZE, JOURNAL_MODE, MAGIC, page_count, page_size
 from ..system.atomic_file import explained
 from ..system.progress import ReportProgress
 from .companions import beside, check_logs_are_found, logs_of, reading_options

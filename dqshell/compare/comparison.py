@@ -15,16 +15,16 @@ from ..backups.followers import leader_for
 from ..backups.scratch_copy import ScratchWriter
 from ..cluster.readiness.catch_up import NoTestWrite, about_test_write, wait_until_caught_up
 from ..cluster.status.target import Target
+from ..data_directory.damage import Damaged
+from ..data_directory.header import page_count, page_size
+from ..data_directory.pages import read_wal
+from ..data_directory.source import ByteSource
 from ..driver import STANDBY, VOTER, Connection
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..past.btree import free_pages
 from ..past.changes import RowChanges
 from ..past.moment import Pages
-from ..storage.damage import Damaged
-from ..storage.header import page_count, page_size
-from ..storage.pages import read_wal
-from ..storage.source import ByteSource
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.deadline import Deadline
 from ..system.interrupts import sleep

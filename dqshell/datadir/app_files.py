@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ..data_directory.configuration import StoredMember
+from ..data_directory.damage import Finding, is_about_this_process
+from ..data_directory.description import DataDirectory
+from ..data_directory.files import Folder
+from ..data_directory.start import BOOTSTRAP_ID
 from ..driver import SPARE
 from ..driver.routing.last_resort import how_to_recover
 from ..errors import reason_of
-from ..storage.configuration import StoredMember
-from ..storage.damage import Finding, is_about_this_process
-from ..storage.description import DataDirectory
-from ..storage.files import Folder
-from ..storage.start import BOOTSTRAP_ID
 from ..system import small_files
 from ..system.shell_command import shell_command
 from .data_owner import APP, CLUSTER, INFO, Owner, read

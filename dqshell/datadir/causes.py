@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from time import gmtime, strftime
 
 from ..cluster.status.node import View
+from ..data_directory.damage import DELETED
+from ..data_directory.names import METADATA
 from ..products import Product
-from ..storage.damage import DELETED
-from ..storage.names import METADATA
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted

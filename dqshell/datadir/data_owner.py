@@ -19,10 +19,10 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 
 from .. import products
+from ..data_directory.description import DataDirectory
+from ..data_directory.files import Folder, HeldFolder
+from ..data_directory.names import LOCK
 from ..products import PLAIN, Product
-from ..storage.description import DataDirectory
-from ..storage.files import Folder, HeldFolder
-from ..storage.names import LOCK
 from ..system import small_files
 from ..system.atomic_file import lock
 

@@ -14,11 +14,11 @@ from posixpath import dirname, join, normpath, split
 from typing import TYPE_CHECKING, BinaryIO, cast
 
 from .. import products
+from ..data_directory.files import Folder, open_part
+from ..data_directory.names import METADATA, is_our_copy, is_read_by_nodes
+from ..data_directory.segments import may_be_segment
+from ..data_directory.source import PIECE
 from ..errors import Error, reason_of
-from ..storage.files import Folder, open_part
-from ..storage.names import METADATA, is_our_copy, is_read_by_nodes
-from ..storage.segments import may_be_segment
-from ..storage.source import PIECE
 from ..system.atomic_file import cannot, explained, free_space, scratch_file
 from ..system.interrupts import look
 from ..wording import readable_size

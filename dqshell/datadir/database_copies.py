@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from typing import Any
 
-from ..storage.pages import SizeCollector
+from ..data_directory.pages import SizeCollector
 from ..system.atomic_file import MachineError, free_space, scratch_directory
 from ..system.progress import ReportProgress
 from .page_file import PageFile, scratch_database

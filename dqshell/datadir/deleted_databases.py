@@ -9,16 +9,16 @@ Older nodes do not understand that, and keep the database. What follows depends 
     in a snapshot's WAL (before 1.17.0)          starts                           does not start
     in a snapshot, with more (1.17.0 to 1.18.1)  does not start                   does not start
 
-The last case is damage, which storage/directory.py finds. The others depend on the release, and are explained here.
+The last case is damage, which data_directory/directory.py finds. The others depend on the release, and are explained here.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from ..data_directory.damage import DELETED, Finding
+from ..data_directory.description import DataDirectory
 from ..driver.quirks.releases import CANNOT_DELETE, Releases
-from ..storage.damage import DELETED, Finding
-from ..storage.description import DataDirectory
 from .diagnosis import Diagnosis
 
 

@@ -1,6 +1,6 @@
 """Explain what damage to a data directory means for its node, and what to do.
 
-Both come from the prediction of the node's start (storage/start.py). A remedy is advised only if the node is predicted
+Both come from the prediction of the node's start (data_directory/start.py). A remedy is advised only if the node is predicted
 to start with the whole log after it.
 """
 
@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from ..cluster.status.quorum import majority
+from ..data_directory.configuration import StoredMember
+from ..data_directory.damage import DELETED, Finding, entries
+from ..data_directory.description import DataDirectory
+from ..data_directory.names import META, METADATA, closed_segments, snapshot_in
+from ..data_directory.start import Start, predict_start
 from ..driver import VOTER
-from ..storage.configuration import StoredMember
-from ..storage.damage import DELETED, Finding, entries
-from ..storage.description import DataDirectory
-from ..storage.names import META, METADATA, closed_segments, snapshot_in
-from ..storage.start import Start, predict_start
 from ..system.shell_command import shell_command
 from .soundness import ASK_THE_SERVER
 

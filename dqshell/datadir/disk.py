@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
-from ..storage.names import snapshot_names
+from ..data_directory.names import snapshot_names
 from ..system.mounts import mount_of
 from ..system.shell_command import shell_command
 from ..wording import counted, readable_size

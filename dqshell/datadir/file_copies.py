@@ -8,7 +8,7 @@ import shutil
 import stat
 from typing import BinaryIO
 
-from ..storage.source import PIECE
+from ..data_directory.source import PIECE
 from ..system.atomic_file import sync_directory
 from ..system.interrupts import look
 

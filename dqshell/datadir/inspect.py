@@ -8,16 +8,16 @@ from contextlib import closing
 from dataclasses import dataclass
 
 from ..cluster.status.quorum import majority
+from ..data_directory.configuration import StoredMember
+from ..data_directory.damage import DELETED, Finding
+from ..data_directory.description import DataDirectory, Position, Snapshot
+from ..data_directory.directory import read_directory
+from ..data_directory.files import Folder
+from ..data_directory.names import LOCK
+from ..data_directory.pages import SizeCollector
+from ..data_directory.start import Start
 from ..driver import VOTER
 from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
-from ..storage.configuration import StoredMember
-from ..storage.damage import DELETED, Finding
-from ..storage.description import DataDirectory, Position, Snapshot
-from ..storage.directory import read_directory
-from ..storage.files import Folder
-from ..storage.names import LOCK
-from ..storage.pages import SizeCollector
-from ..storage.start import Start
 from ..system.progress import ReportProgress
 from ..wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files

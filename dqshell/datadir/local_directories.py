@@ -6,8 +6,8 @@ import os
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ..storage.files import Folder
-from ..storage.names import LOCK
+from ..data_directory.files import Folder
+from ..data_directory.names import LOCK
 from .data_owner import INFO, Owner, owner_of
 
 

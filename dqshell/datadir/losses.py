@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ..cluster.status.quorum import majority
+from ..data_directory.damage import entries
+from ..data_directory.description import DataDirectory
+from ..data_directory.misplaced import ASIDE, NEWER
 from ..driver import SPARE, VOTER
-from ..storage.damage import entries
-from ..storage.description import DataDirectory
-from ..storage.misplaced import ASIDE, NEWER
 from ..system.shell_command import shell_command
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES

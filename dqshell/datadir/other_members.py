@@ -13,10 +13,10 @@ from dataclasses import dataclass, field
 from ..cluster.status.node import Node
 from ..cluster.status.probe import ask_nodes
 from ..cluster.status.quorum import majority
+from ..data_directory.configuration import StoredMember
 from ..driver import VOTER, Network
 from ..driver.transport.dial import NotAccepted, NotConnected
 from ..errors import ConfigurationError
-from ..storage.configuration import StoredMember
 from ..wording import listed, plural
 
 

@@ -8,11 +8,19 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
+from ..data_directory.damage import entries
+from ..data_directory.files import Folder
+from ..data_directory.names import (
+    META,
+    ClosedSegment,
+    SnapshotName,
+    closed_segments,
+    complete_snapshots,
+    runs,
+    snapshot_names,
+)
+from ..data_directory.source import ByteSource
 from ..errors import Error, reason_of
-from ..storage.damage import entries
-from ..storage.files import Folder
-from ..storage.names import META, ClosedSegment, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
-from ..storage.source import ByteSource
 from ..system.shell_command import shell_command
 from .file_times import plausible
 from .packed_file import FileHeader, Mark, read_head, unpack, unpack_as_needed

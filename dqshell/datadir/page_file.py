@@ -8,8 +8,8 @@ from tempfile import mkstemp
 from typing import BinaryIO
 from urllib.parse import quote
 
+from ..data_directory.header import JOURNAL_MODE, database_size
 from ..errors import reason_of
-from ..storage.header import JOURNAL_MODE, database_size
 from ..system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
 
 _MOST_PAGES = 0xFFFFFFFE

@@ -28,11 +28,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
 
+from ..data_directory.directory import read_directory
+from ..data_directory.files import Folder
+from ..data_directory.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
+from ..data_directory.recovery import RecoveredLog, find_flaw
 from ..errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
-from ..storage.directory import read_directory
-from ..storage.files import Folder
-from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
-from ..storage.recovery import RecoveredLog, find_flaw
 from ..system import small_files
 from ..system.atomic_file import cannot, explained, lock, sync_directory
 from ..system.log import Logger

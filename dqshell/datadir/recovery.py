@@ -11,14 +11,14 @@ from glob import glob
 from .. import products
 from ..cluster.status.node import find_member
 from ..cluster.status.product_members import tables_of, tables_sql
+from ..data_directory.configuration import StoredMember
+from ..data_directory.description import DataDirectory, Position
+from ..data_directory.names import LOCK
+from ..data_directory.recovery import recover_log
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
 from ..products import PLAIN, Product
 from ..products.facts import Recovered, Tables
-from ..storage.configuration import StoredMember
-from ..storage.description import DataDirectory, Position
-from ..storage.names import LOCK
-from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
 from ..system.log import Logger
 from ..system.progress import ReportProgress

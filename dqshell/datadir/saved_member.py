@@ -16,8 +16,8 @@ from time import time
 from typing import BinaryIO, cast
 
 from .. import products
+from ..data_directory.files import Folder
 from ..products import PLAIN, Product
-from ..storage.files import Folder
 from .database_copies import Copies
 
 MEMBER = "member.tar.gz"

@@ -17,7 +17,7 @@ from itertools import islice
 from struct import pack, unpack_from
 from typing import NamedTuple
 
-from ..storage.header import FREE_LIST
+from ..data_directory.header import FREE_LIST
 
 Read = Callable[[int], bytes | None]
 """Returns the page with a number, or None if its content is unknown."""

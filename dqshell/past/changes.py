@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from ..data_directory.header import ENCODING, page_count
 from ..driver import Value
 from ..sqltext.schema import SchemaObject
-from ..storage.header import ENCODING, page_count
 from ..system.interrupts import look
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import Moment, Pages, earlier_places

@@ -10,11 +10,11 @@ from dataclasses import dataclass, replace
 from math import inf
 from struct import error as struct_error
 
+from ..data_directory.configuration import StoredMember
+from ..data_directory.damage import entries
 from ..datadir.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
 from ..sqltext.quoting import fold
-from ..storage.configuration import StoredMember
-from ..storage.damage import entries
 from ..system.interrupts import look
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
 from .clock import EntryClock

@@ -8,23 +8,23 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from ..data_directory.chain import Chain, chain
+from ..data_directory.configuration import MOST, StoredMember, decode_snapshot_meta
+from ..data_directory.damage import Damaged, Finding
+from ..data_directory.files import Folder
+from ..data_directory.log import LogReader, Segment
+from ..data_directory.metadata import decode_metadata
+from ..data_directory.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in
+from ..data_directory.pages import SizeCollector, read_snapshot
+from ..data_directory.segments import Entry, Frames
+from ..data_directory.source import ByteSource
+from ..data_directory.stale import StaleWatch
 from ..datadir.data_owner import steady
 from ..datadir.data_places import DataPlace
 from ..datadir.file_times import plausible
 from ..datadir.packed import PackedFolder
 from ..driver import VOTER
 from ..errors import InterfaceError
-from ..storage.chain import Chain, chain
-from ..storage.configuration import MOST, StoredMember, decode_snapshot_meta
-from ..storage.damage import Damaged, Finding
-from ..storage.files import Folder
-from ..storage.log import LogReader, Segment
-from ..storage.metadata import decode_metadata
-from ..storage.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in
-from ..storage.pages import SizeCollector, read_snapshot
-from ..storage.segments import Entry, Frames
-from ..storage.source import ByteSource
-from ..storage.stale import StaleWatch
 from ..system.atomic_file import explained
 from ..system.interrupts import look
 from ..system.shell_command import shell_command

@@ -2,7 +2,7 @@
 
 It mends a cluster that does not start because of what is in its database. SQLite has changed a copy of the database;
 the pages that differ become the transaction. It follows an entry with the present members, and both have a higher term
-than all that was written before, so this log wins the election (see storage/recovery.py).
+than all that was written before, so this log wins the election (see data_directory/recovery.py).
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import BinaryIO
 
+from ..data_directory.directory import read_directory
+from ..data_directory.header import JOURNAL_MODE, page_size
+from ..data_directory.recovery import recover_log
+from ..data_directory.segments import encode_frames
 from ..datadir.data_owner import owner_of, why_running
 from ..datadir.data_places import DataPlace
 from ..datadir.recover_directory import replace
 from ..datadir.recovery import Home
 from ..driver import VOTER
 from ..errors import Refused
-from ..storage.directory import read_directory
-from ..storage.header import JOURNAL_MODE, page_size
-from ..storage.recovery import recover_log
-from ..storage.segments import encode_frames
 from ..system.atomic_file import scratch_file
 from ..system.shell_command import shell_command
 from .changes import Change, rows_at

@@ -11,6 +11,8 @@ from struct import Struct, pack
 from typing import Any, BinaryIO
 
 from ..backups.compressed import unpacked
+from ..data_directory.header import COUNTER, database_size
+from ..data_directory.source import PIECE
 from ..datadir import soundness
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import open_database, scratch_database
@@ -19,8 +21,6 @@ from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError
 from ..sqltext.schema import SchemaObject
-from ..storage.header import COUNTER, database_size
-from ..storage.source import PIECE
 from ..system.interrupts import forget, look, note
 from ..system.progress import ReportProgress
 from ..wire import messages

@@ -15,10 +15,10 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
-from ..storage.configuration import StoredMember, decode_configuration
-from ..storage.header import SCHEMA_VERSION
-from ..storage.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
-from ..storage.source import ByteSource
+from ..data_directory.configuration import StoredMember, decode_configuration
+from ..data_directory.header import SCHEMA_VERSION
+from ..data_directory.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
+from ..data_directory.source import ByteSource
 
 EntryEffect = tuple[Frames | None, int | None, tuple[StoredMember, ...] | None]
 """The pages of a transaction; the version of the schema, if page 1 is among them; the new members."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from time import localtime, strftime, time
 
+from ..data_directory.chain import chain
+from ..data_directory.files import Folder
+from ..data_directory.names import complete_snapshots, open_segments
 from ..datadir.packed import LAST, PackedFolder
-from ..storage.chain import chain
-from ..storage.files import Folder
-from ..storage.names import complete_snapshots, open_segments
 from ..wording import duration
 
 _OPEN_SEGMENTS = 3  # of a node; some are only allocated, so the last entry need not be in the last file

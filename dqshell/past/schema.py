@@ -13,6 +13,7 @@ import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from ..backups.unfinished import own_name, staged_among
+from ..data_directory.header import COUNTER, SCHEMA_VERSION, page_count
 from ..datadir.page_file import PageFile, is_machine_failure, scratch_database
 from ..datadir.unknown_schema import missing_function
 from ..driver import Value
@@ -21,7 +22,6 @@ from ..sqltext.definition import without_digit_separators
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.target import target_of
-from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
 from ..system.atomic_file import scratch_error
 from ..system.interrupts import look
 from .btree import Cell, Read, cells, chain, leaf, next_page

@@ -17,13 +17,13 @@ from math import inf
 from time import time as now
 
 from .. import products
+from ..data_directory.segments import Frames
 from ..datadir.data_places import DataPlace
 from ..datadir.packed import LAST, PackedFolder
 from ..driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ..errors import Error, InterfaceError
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import fold, text_literal
-from ..storage.segments import Frames
 from ..system.shell_command import shell_command
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import HistoryEntry, ReportEntry, history

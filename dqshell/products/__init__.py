@@ -10,8 +10,8 @@ import os
 from collections.abc import Collection, Mapping
 
 from ..config.profiles import SANDBOX, Absent, Denied, Profile
+from ..data_directory.files import Folder
 from ..errors import ConfigurationError, Error
-from ..storage.files import Folder
 from .juju import JUJU
 from .kubernetes import K8S, MICROK8S
 from .lxd import INCUS, LXD

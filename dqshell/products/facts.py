@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ..storage.configuration import StoredMember
+from ..data_directory.configuration import StoredMember
 from ..system.shell_command import shell_command
 
 Tables = Mapping[str, Collection[str]]

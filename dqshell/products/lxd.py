@@ -22,8 +22,8 @@ from urllib.parse import quote
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
+from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
-from ..storage.files import Folder
 from ..system.shell_command import shell_command, tool_command
 from .facts import (
     FailureDomain,

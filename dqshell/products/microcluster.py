@@ -18,8 +18,8 @@ from typing import Any
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
+from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
-from ..storage.files import Folder
 from ..system import small_files
 from ..system.shell_command import tool_command
 from .facts import Listed, Recovered, Service, Tables, UpgradeRequest

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ..config import servers
+from ..data_directory.files import Folder
 from ..errors import ConfigurationError
-from ..storage.files import Folder
 from .product import Product
 
 

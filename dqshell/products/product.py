@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 from ..config.profiles import Absent, Denied, exists, root
 from ..config.schema import Setting
-from ..storage.files import Folder
+from ..data_directory.files import Folder
 from ..system.shell_command import shell_command
 from .facts import Identities, Listed, Recovered, Service, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files

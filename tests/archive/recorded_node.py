@@ -6,14 +6,14 @@ import shutil
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
+from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.datadir.data_places import find_data
 from dqshell.past.log import open_newest
 from dqshell.past.opened import open_moment
 from dqshell.past.selection import during
-from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.segments import COMMAND, CONFIGURATION
+from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
 from tests.past.recorded import Recorded, rows_of
-from tests.storage.build import SIZE, Home, command, compress, segment, snapshot_data
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -16,14 +16,14 @@ from typing import Any
 import pytest
 
 from dqshell.archive.store import Store
+from dqshell.data_directory.configuration import Configuration, StoredMember
 from dqshell.datadir.packed import PackedFolder
-from dqshell.storage.configuration import Configuration, StoredMember
 from tests.archive.recorded_node import RecordedNode, rows_at
 from tests.cli.program import within
 from tests.conftest import ROOT
+from tests.data_directory.build import flip
 from tests.facts import Facts
 from tests.limits import LIMIT
-from tests.storage.build import flip
 
 pytestmark = pytest.mark.thorough
 

@@ -16,16 +16,16 @@ import pytest
 
 from dqshell import products
 from dqshell.commands.past.archive import _directory_state
+from dqshell.data_directory.configuration import encode_configuration
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.datadir.other_members import Answers
 from dqshell.datadir.saved_member import MEMBER, SavedFile, read_member
-from dqshell.storage.configuration import encode_configuration
-from dqshell.storage.segments import COMMAND, CONFIGURATION
 from tests.archive.recorded_node import THREE
 from tests.cli.program import Finished, within
 from tests.config import machines
 from tests.config.machines import write
+from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
-from tests.storage.build import Database, Home, segment
 
 pytestmark = pytest.mark.thorough
 

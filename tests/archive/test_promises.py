@@ -12,13 +12,13 @@ from time import time
 import pytest
 
 from dqshell.archive.retention import why_too_seldom
+from dqshell.data_directory.files import Folder
 from dqshell.datadir.file_times import plausible
-from dqshell.storage.files import Folder
 from tests.archive.recorded_node import RecordedNode, rows_at
 from tests.archive.test_archive import check, copy, node, to  # noqa: F401
 from tests.cli.program import within
+from tests.data_directory.build import flip
 from tests.facts import Facts
-from tests.storage.build import flip
 
 pytestmark = pytest.mark.thorough
 

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
+from dqshell.data_directory.segments import COMMAND
 from dqshell.datadir.data_places import DataPlace
-from dqshell.storage.segments import COMMAND
+from tests.data_directory.build import SIZE, Home, segment
 from tests.past.recorded import Recorded
-from tests.storage.build import SIZE, Home, segment
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -17,8 +17,8 @@ from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.datadir.data_places import DataPlace
 from tests.bench.big import PROGRAM, Run, first_line_after
+from tests.data_directory.build import Home, snapshot_data
 from tests.past.recorded import Recorded
-from tests.storage.build import Home, snapshot_data
 
 _EACH = 1000
 _NUMBERS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 20000)"

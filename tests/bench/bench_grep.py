@@ -21,8 +21,8 @@ from dqshell.archive.store import Store
 from dqshell.datadir.data_places import DataPlace
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
 from tests.bench.big import PROGRAM, Run, first_line_after
+from tests.data_directory.build import Home
 from tests.past.recorded import Recorded
-from tests.storage.build import Home
 
 _BEGIN = 1_750_000_000  # the time of the first transaction
 _RARE_EACH = 5000  # transactions, of which one has the rare text

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from dqshell.driver import Session
 from tests.bench import big
-from tests.storage.build import Home
+from tests.data_directory.build import Home
 
 
 def written(path, lines):

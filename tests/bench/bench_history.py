@@ -17,8 +17,8 @@ from shutil import copyfileobj
 from struct import pack
 
 from tests.bench.big import PROGRAM, Run
+from tests.data_directory.build import Home, text
 from tests.past.recorded import Recorded
-from tests.storage.build import Home, text
 
 TRANSACTIONS = 2000
 

@@ -13,14 +13,14 @@ from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
-from dqshell.storage.segments import COMMAND
+from dqshell.data_directory.segments import COMMAND
 from tests.bench.big import PROGRAM, Run
-from tests.storage.build import SIZE, Home, command, compress, segment, snapshot_data
+from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
 
 PLAIN = """
 import sys
 from dqshell.cli.main import main
-from dqshell.storage import lz4
+from dqshell.data_directory import lz4
 lz4.LIBRARY = "none"
 sys.exit(main())
 """

@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.segments import CONFIGURATION
 from dqshell.past.changes import Change
 from dqshell.past.lines import lines_of
-from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.segments import CONFIGURATION
 from tests.addresses import NOBODY
 from tests.cli.program import within
+from tests.data_directory.build import ONE, Home, flip, segment, snapshot_data
 from tests.facts import Facts
 from tests.past.recorded import Recorded
-from tests.storage.build import ONE, Home, flip, segment, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path

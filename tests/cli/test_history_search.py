@@ -19,9 +19,9 @@ from dqshell.system.environment import Environment
 from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import SETTLED, Finished, within
 from tests.conftest import ClusterFactory
+from tests.data_directory.build import SIZE, Home, command
 from tests.facts import Facts
 from tests.past.recorded import Recorded
-from tests.storage.build import SIZE, Home, command
 
 LXD = by_name("lxd")
 TABLES = {

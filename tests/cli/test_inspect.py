@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.cli.program import within
-from tests.storage.build import Database, Home, flip
+from tests.data_directory.build import Database, Home, flip
 
 if TYPE_CHECKING:
     from pathlib import Path

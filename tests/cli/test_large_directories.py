@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.cli.program import command, surroundings
-from tests.storage.build import SIZE, Home, first_page, text
+from tests.data_directory.build import SIZE, Home, first_page, text
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.storage.segments import COMMAND
+from dqshell.data_directory.segments import COMMAND
 from tests.archive.recorded_node import RecordedNode
 from tests.backups.test_backup import fill
 from tests.cli.program import Finished, within

@@ -14,8 +14,8 @@ from dqshell.datadir.data_places import DataPlace
 from tests import isolation
 from tests.cli.program import dqshell, within
 from tests.conftest import ClusterFactory
+from tests.data_directory import build
 from tests.facts import Facts
-from tests.storage import build
 
 
 def test_a_spare_says_to_start_the_only_voter(fresh_cluster: ClusterFactory) -> None:

@@ -196,8 +196,8 @@ def test_mistakes(words: list[str], code: int, says: str, single_home: str, tmp_
 @pytest.fixture(scope="module")
 def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The data of a cluster with one member."""
-    from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-    from dqshell.storage.segments import CONFIGURATION, encode_segment
+    from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+    from dqshell.data_directory.segments import CONFIGURATION, encode_segment
 
     home = tmp_path_factory.mktemp("single") / "data"
     home.mkdir()

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.damage import Finding, LeftOut, Loss
+from dqshell.data_directory.description import DataDirectory, Position, Snapshot
+from dqshell.data_directory.files import Folder
+from dqshell.data_directory.log import Segment
+from dqshell.data_directory.misplaced import NEWER
 from dqshell.datadir.diagnosis import ODD_ENTRY, WRONG_PAGES
 from dqshell.driver import VOTER
-from dqshell.storage.configuration import Configuration, StoredMember
-from dqshell.storage.damage import Finding, LeftOut, Loss
-from dqshell.storage.description import DataDirectory, Position, Snapshot
-from dqshell.storage.files import Folder
-from dqshell.storage.log import Segment
-from dqshell.storage.misplaced import NEWER
 
 
 def address(id):

@@ -4,14 +4,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.description import DataDirectory
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.inspect import compare, find_odd_entries, inspect
 from dqshell.datadir.recovery import plan, read_home
-from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.description import DataDirectory
-from dqshell.storage.segments import COMMAND, CONFIGURATION
+from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
-from tests.storage.build import Database, Home, segment
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -9,11 +9,11 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from dqshell.data_directory.directory import read_directory
 from dqshell.datadir.data_places import find_data
 from dqshell.errors import Error
-from dqshell.storage.directory import read_directory
 from tests.config.machines import as_another_user
-from tests.storage.build import Home
+from tests.data_directory.build import Home
 
 
 def home(path: Path) -> Home:

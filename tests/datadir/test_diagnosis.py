@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.data_directory.configuration import StoredMember
 from dqshell.datadir import causes
 from dqshell.datadir.data_places import DataPlace
-from dqshell.storage.configuration import StoredMember
 from tests.cli.program import within
+from tests.data_directory.build import ONE, Home, entries, flip
 from tests.datadir.test_inspect import THREE, homes, look
 from tests.facts import Facts
-from tests.storage.build import ONE, Home, entries, flip
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import pytest
 from dqshell.backups.backup import extract, verify
 from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Error, Refused
-from tests.storage.build import Database, Home, compress, flip, snapshot_data
+from tests.data_directory.build import Database, Home, compress, flip, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.data_directory.configuration import Configuration, StoredMember
 from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.inspect import compare, inspect
 from dqshell.datadir.recovery import plan, read_home
-from dqshell.storage.configuration import Configuration, StoredMember
-from tests.storage.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
+from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.data_directory.directory import read_directory
 from dqshell.datadir import recover_directory
-from dqshell.storage.directory import read_directory
 from tests.cli.program import within
 from tests.config.machines import LXD
 from tests.datadir.test_recovery import listed, lxd_member

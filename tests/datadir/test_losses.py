@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from dqshell.data_directory.description import Position
+from dqshell.data_directory.misplaced import ASIDE
 from dqshell.datadir.diagnosis import UNCHECKED
 from dqshell.datadir.losses import describe_losses, lacks_of_a_backup, unused_files
 from dqshell.driver import SPARE, STANDBY, VOTER
-from dqshell.storage.description import Position
-from dqshell.storage.misplaced import ASIDE
 from tests.datadir.described import (
     BAD_PAGES,
     DISAGREES,

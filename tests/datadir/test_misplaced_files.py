@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.storage.configuration import Configuration, StoredMember
-from dqshell.storage.directory import read_directory
-from dqshell.storage.segments import COMMAND, encode_frames
+from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.segments import COMMAND, encode_frames
 from tests.cli.program import within
+from tests.data_directory.build import Home, command, first_page, flip, page, segment, snapshot_data
 from tests.facts import Facts
-from tests.storage.build import Home, command, first_page, flip, page, segment, snapshot_data
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 

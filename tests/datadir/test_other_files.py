@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.storage.configuration import Configuration, StoredMember
-from dqshell.storage.start import BOOTSTRAP_ID
+from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.start import BOOTSTRAP_ID
 from tests.cli.program import command, surroundings, within
+from tests.data_directory.build import Database, Home, flip
 from tests.facts import Facts
-from tests.storage.build import Database, Home, flip
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 

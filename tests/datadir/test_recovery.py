@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
-from dqshell.storage.configuration import Configuration, StoredMember
+from dqshell.data_directory.configuration import Configuration, StoredMember
 from tests.cli.program import within
 from tests.config.machines import LXD, MICROK8S, write
-from tests.storage.build import Home
+from tests.data_directory.build import Home
 
 if TYPE_CHECKING:
     from pathlib import Path

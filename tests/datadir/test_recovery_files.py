@@ -6,16 +6,16 @@ import errno
 
 import pytest
 
+from dqshell.data_directory.configuration import encode_configuration
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.datadir import recovery
 from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.recovery import carry_out, plan, read_home
 from dqshell.errors import Error
-from dqshell.storage.configuration import encode_configuration
-from dqshell.storage.segments import COMMAND, CONFIGURATION
 from tests.config.machines import write
+from tests.data_directory.build import Database, Home, segment
 from tests.datadir.test_recovery import MEMBERS, app_files, data
 from tests.facts import Facts
-from tests.storage.build import Database, Home, segment
 
 
 def read(directory, shown="data"):

@@ -22,9 +22,9 @@ from dqshell.errors import Error
 from dqshell.sandbox import node as node_script
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS, reserved_ports, server_version
+from tests.data_directory.build import flip
 from tests.limits import LIMIT
 from tests.snapshots import launcher as with_snapshots
-from tests.storage.build import flip
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from dqshell.storage.lz4 import MAGIC, decompress
-from dqshell.storage.names import META
-from dqshell.storage.segments import read_batches
-from tests.storage.build import compress, segment, source_of
+from dqshell.data_directory.lz4 import MAGIC, decompress
+from dqshell.data_directory.names import META
+from dqshell.data_directory.segments import read_batches
+from tests.data_directory.build import compress, segment, source_of
 
 if TYPE_CHECKING:
     from pathlib import Path

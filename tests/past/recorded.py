@@ -7,7 +7,7 @@ from pathlib import Path
 from struct import unpack_from
 from typing import TYPE_CHECKING, Any
 
-from tests.storage.build import SIZE, Home, command, compress, snapshot_data
+from tests.data_directory.build import SIZE, Home, command, compress, snapshot_data
 
 if TYPE_CHECKING:
     from random import Random

@@ -11,8 +11,8 @@ import pytest
 from dqshell.datadir.data_places import DataPlace
 from dqshell.past.history import history
 from dqshell.past.log import open_log
+from tests.data_directory.build import Home
 from tests.past.recorded import Recorded
-from tests.storage.build import Home
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -6,12 +6,22 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.storage.directory import read_directory
-from dqshell.storage.segments import COMMAND
+from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.segments import COMMAND
 from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import within
+from tests.data_directory.build import (
+    ONE,
+    Database,
+    Home,
+    command,
+    encode_snapshot_meta,
+    flip,
+    page,
+    segment,
+    snapshot_data,
+)
 from tests.facts import Facts
-from tests.storage.build import ONE, Database, Home, command, encode_snapshot_meta, flip, page, segment, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -13,17 +13,17 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from dqshell.data_directory.segments import Frames
 from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.packed import PackedFolder
 from dqshell.past.changes import SCHEMA, UNREADABLE
 from dqshell.past.history import history
 from dqshell.past.log import LogEvent, open_log
 from dqshell.past.moment import Pages
-from dqshell.storage.segments import Frames
 from tests.cli.program import within
+from tests.data_directory.build import SIZE, Home, page
 from tests.past.recorded import Recorded, record
 from tests.past.test_history import check
-from tests.storage.build import SIZE, Home, page
 
 
 def compare(path: Path, seed: int) -> int:

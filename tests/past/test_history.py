@@ -16,9 +16,9 @@ from dqshell.past.history import history
 from dqshell.past.log import open_log
 from dqshell.past.schema import TableDecoder
 from dqshell.system import interrupts
+from tests.data_directory.build import Home, compress, snapshot_data
 from tests.facts import Facts
 from tests.past.recorded import Recorded, record
-from tests.storage.build import Home, compress, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -23,9 +23,9 @@ from dqshell.past.history import HistoryEntry
 from dqshell.past.schema import TableDecoder
 from dqshell.past.selection import HiddenEntries, Selection
 from tests.cli.program import within
+from tests.data_directory.build import SIZE, Home, compress, snapshot_data
 from tests.past.recorded import SCHEMA, Recorded, on_an_extra_table, random_transaction
 from tests.past.test_history import check
-from tests.storage.build import SIZE, Home, compress, snapshot_data
 
 BEGIN = 1_750_000_000  # the time of entry 0; one follows each minute
 ENTRIES = 100

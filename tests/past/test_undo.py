@@ -15,9 +15,9 @@ from dqshell.errors import InterfaceError
 from dqshell.past.log import open_log
 from dqshell.past.opened import write_moment
 from dqshell.past.undo import read_undone, undo
+from tests.data_directory.build import Home
 from tests.facts import Facts
 from tests.past.recorded import Recorded, record, rows_of
-from tests.storage.build import Home
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -12,10 +12,10 @@ from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
 from dqshell.products import by_name
 from tests.cli.program import within
+from tests.data_directory.build import SIZE, Home, command, flip
 from tests.facts import Facts
 from tests.past.recorded import Recorded
 from tests.past.test_undo import reopened, run, script, taken_back, values
-from tests.storage.build import SIZE, Home, command, flip
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -19,6 +19,7 @@ from dqshell.past.undo.current_schema import CurrentTable
 from dqshell.past.undo.identity import Identity
 from dqshell.past.undo.rows import UndoneRow
 from tests.cli.program import within
+from tests.data_directory.build import command, compress, first_page, snapshot_data
 from tests.facts import Facts
 from tests.past.test_undo import script
 from tests.past.test_undo_references import (
@@ -41,7 +42,6 @@ from tests.past.test_undo_references import (
 )
 from tests.past.test_undo_script import FTS, GAPS, MOVE, OTHER
 from tests.past.undoing import ELECTION, History, in_doubt, refused, undo_of, undone
-from tests.storage.build import command, compress, first_page, snapshot_data
 
 
 def spy(monkeypatch, module, name):

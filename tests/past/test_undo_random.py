@@ -20,9 +20,9 @@ import pytest
 
 from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
+from tests.data_directory.build import Home
 from tests.past.recorded import Recorded, rows_of
 from tests.past.test_undo import reopened, run, script
-from tests.storage.build import Home
 
 TABLES = (
     "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT {unique}, grants INTEGER DEFAULT 0, n, updated_at DEFAULT 0)",

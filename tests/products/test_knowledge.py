@@ -7,9 +7,9 @@ from contextlib import closing
 import pytest
 
 from dqshell import products
+from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver.routing import from_settings
 from dqshell.products.facts import Listed, Recovered
-from dqshell.storage.configuration import StoredMember
 from tests.config.machines import cluster_yaml, lxd, write
 from tests.conftest import ROOT
 from tests.facts import Facts

@@ -15,7 +15,7 @@ from dqshell.commands.framework.unknown_words import mistaken_database
 from dqshell.commands.framework.words import quoted, split_words
 from dqshell.system.shell_command import shell_command
 from tests.cli.program import within
-from tests.storage.build import Configuration, Home, StoredMember, flip
+from tests.data_directory.build import Configuration, Home, StoredMember, flip
 
 if TYPE_CHECKING:
     from tests.memory import Shell

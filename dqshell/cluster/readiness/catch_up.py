@@ -15,6 +15,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from time import monotonic
 
+from ...data_directory.damage import Damaged
+from ...data_directory.header import HEADER_SIZE, SCHEMA_VERSION
+from ...data_directory.pages import read_wal
 from ...driver import Listener, Session
 from ...driver.node.crashes import may_ask_another, suspected
 from ...driver.quirks.releases import CRASHES_ON_DUMP, identify
@@ -30,9 +33,6 @@ from ...errors import (
     Refused,
     TimedOut,
 )
-from ...storage.damage import Damaged
-from ...storage.header import HEADER_SIZE, SCHEMA_VERSION
-from ...storage.pages import read_wal
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.progress import PREPARING

@@ -8,13 +8,13 @@ from time import monotonic
 from typing import Any
 
 from ... import products
+from ...data_directory.files import Folder
 from ...driver import Connection, Network
 from ...driver.routing.databases import exists
 from ...errors import DatabaseError, Interrupted
 from ...products import Product
 from ...products.facts import Listed, Tables
 from ...sqltext.quoting import text_literal
-from ...storage.files import Folder
 from ...wire.messages import Open, QuerySql
 from .node import Node, View
 from .target import Target

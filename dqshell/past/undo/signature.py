@@ -9,7 +9,7 @@ If the undo allocates or frees pages, the first page changes anyway, and the ent
 
 from __future__ import annotations
 
-from ...storage.header import AUTO_VACUUM, COUNTER, FREE_LIST
+from ...data_directory.header import AUTO_VACUUM, COUNTER, FREE_LIST
 from ..log import Log, LogEvent
 from ..moment import Moment
 

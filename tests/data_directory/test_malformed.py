@@ -6,14 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.storage.configuration import Configuration, StoredMember, decode_snapshot_meta, encode_configuration
-from dqshell.storage.damage import Damaged
-from dqshell.storage.directory import read_directory
-from dqshell.storage.metadata import RaftMetadata, encode_metadata
-from dqshell.storage.pages import SizeCollector, read_snapshot
-from dqshell.storage.segments import COMMAND, CONFIGURATION, end_of_batches
-from tests.facts import Facts
-from tests.storage.build import (
+from dqshell.data_directory.configuration import Configuration, StoredMember, decode_snapshot_meta, encode_configuration
+from dqshell.data_directory.damage import Damaged
+from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
+from dqshell.data_directory.pages import SizeCollector, read_snapshot
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION, end_of_batches
+from tests.data_directory.build import (
     ONE,
     Home,
     command,
@@ -28,6 +27,7 @@ from tests.storage.build import (
     source_of,
     wal,
 )
+from tests.facts import Facts
 
 TWICE = Configuration(ONE.members * 2)
 

@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.storage.damage import Damaged
-from dqshell.storage.header import database_size
-from dqshell.storage.pages import Collector, SizeCollector, read_content, read_snapshot
-from dqshell.storage.segments import COMMAND, Entry, Frames, read_command
-from tests.storage.build import SIZE, command, compress, first_page, page, snapshot_data, source_of, text, wal
+from dqshell.data_directory.damage import Damaged
+from dqshell.data_directory.header import database_size
+from dqshell.data_directory.pages import Collector, SizeCollector, read_content, read_snapshot
+from dqshell.data_directory.segments import COMMAND, Entry, Frames, read_command
+from tests.data_directory.build import SIZE, command, compress, first_page, page, snapshot_data, source_of, text, wal
 from tests.wire.strategies import chunks
 
 CONTENT = snapshot_data(

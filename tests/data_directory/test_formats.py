@@ -8,18 +8,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.storage.configuration import (
+from dqshell.data_directory.configuration import (
     Configuration,
     StoredMember,
     decode_configuration,
     decode_snapshot_meta,
     encode_configuration,
 )
-from dqshell.storage.damage import CutOff, Damaged
-from dqshell.storage.metadata import RaftMetadata, decode_metadata, encode_metadata
-from dqshell.storage.segments import FIRST_BATCH, MOST_ENTRIES, Entry, encode_segment, read_batch, read_format
-from dqshell.storage.source import checksum
-from tests.storage.build import encode_snapshot_meta, source_of
+from dqshell.data_directory.damage import CutOff, Damaged
+from dqshell.data_directory.metadata import RaftMetadata, decode_metadata, encode_metadata
+from dqshell.data_directory.segments import FIRST_BATCH, MOST_ENTRIES, Entry, encode_segment, read_batch, read_format
+from dqshell.data_directory.source import checksum
+from tests.data_directory.build import encode_snapshot_meta, source_of
 from tests.wire.strategies import U64
 
 IDS = st.integers(1, 2**64 - 1)

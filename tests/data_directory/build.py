@@ -9,11 +9,11 @@ from io import BytesIO
 from struct import pack
 from typing import TYPE_CHECKING
 
-from dqshell.storage import lz4
-from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.metadata import RaftMetadata, encode_metadata
-from dqshell.storage.segments import COMMAND, encode_segment
-from dqshell.storage.source import ByteSource, checksum
+from dqshell.data_directory import lz4
+from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
+from dqshell.data_directory.segments import COMMAND, encode_segment
+from dqshell.data_directory.source import ByteSource, checksum
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.storage import lz4
-from dqshell.storage.damage import Damaged
-from dqshell.storage.lz4 import MAGIC, XXH32, decompress, decompress_block, digest
-from tests.storage.build import compress, source_of
+from dqshell.data_directory import lz4
+from dqshell.data_directory.damage import Damaged
+from dqshell.data_directory.lz4 import MAGIC, XXH32, decompress, decompress_block, digest
+from tests.data_directory.build import compress, source_of
 
 LIBRARIES = [lz4.LIBRARY, "none"]
 

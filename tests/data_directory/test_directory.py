@@ -8,18 +8,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.description import Position
-from dqshell.storage.directory import read_directory
-from dqshell.storage.metadata import RaftMetadata, encode_metadata
-from dqshell.storage.pages import Collector, SizeCollector
-from dqshell.storage.segments import COMMAND, CONFIGURATION, encode_segment
-from tests.storage.build import ONE, SIZE, Home, command, first_page, flip, page, segment
+from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
+from dqshell.data_directory.description import Position
+from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
+from dqshell.data_directory.pages import Collector, SizeCollector
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION, encode_segment
+from tests.data_directory.build import ONE, SIZE, Home, command, first_page, flip, page, segment
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.storage.description import DataDirectory
+    from dqshell.data_directory.description import DataDirectory
 
 TWO = Configuration((StoredMember(1, "a.invalid:1", 0), StoredMember(2, "a.invalid:2", 1)), 5)
 

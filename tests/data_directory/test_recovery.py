@@ -10,12 +10,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.storage.configuration import Configuration, StoredMember
-from dqshell.storage.description import DataDirectory, Position
-from dqshell.storage.directory import read_directory
-from dqshell.storage.metadata import RaftMetadata, encode_metadata
-from dqshell.storage.recovery import RecoveredLog, find_flaw, recover_log
-from tests.storage.build import Home, flip
+from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.data_directory.description import DataDirectory, Position
+from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
+from dqshell.data_directory.recovery import RecoveredLog, find_flaw, recover_log
+from tests.data_directory.build import Home, flip
 
 MEMBERS = (StoredMember(7, "n1.invalid:9001", 0), StoredMember(8, "n2.invalid:9002", 1))
 

@@ -14,15 +14,15 @@ from typing import Any
 
 import pytest
 
-from dqshell.storage.description import DataDirectory
-from dqshell.storage.directory import read_directory
-from dqshell.storage.names import ClosedSegment
-from dqshell.storage.recovery import find_flaw, recover_log
-from dqshell.storage.segments import COMMAND, encode_segment
-from dqshell.storage.start import Start, predict_start, sort_as_a_node
-from tests.storage.build import Home, command, first_page, flip, page, segment
-from tests.storage.test_directory import pages
-from tests.storage.test_recovery import MEMBERS, recovered, written
+from dqshell.data_directory.description import DataDirectory
+from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.names import ClosedSegment
+from dqshell.data_directory.recovery import find_flaw, recover_log
+from dqshell.data_directory.segments import COMMAND, encode_segment
+from dqshell.data_directory.start import Start, predict_start, sort_as_a_node
+from tests.data_directory.build import Home, command, first_page, flip, page, segment
+from tests.data_directory.test_directory import pages
+from tests.data_directory.test_recovery import MEMBERS, recovered, written
 
 OTHER = command("library", [99], [page(7)])
 
