@@ -10,12 +10,12 @@ from itertools import pairwise
 
 from ..data_directory.damage import entries
 from ..data_directory.names import ClosedSegment
-from ..datadir.database_copies import Copies
-from ..datadir.diagnosis import UNCHECKED
-from ..datadir.inspect import read_and_check
-from ..datadir.packed import SUFFIX, PackedFolder
-from ..datadir.saved_member import product_in
 from ..products import PLAIN, Product
+from ..recovery.database_copies import Copies
+from ..recovery.diagnosis import UNCHECKED
+from ..recovery.inspect import read_and_check
+from ..recovery.packed import SUFFIX, PackedFolder
+from ..recovery.saved_member import product_in
 from ..system.progress import ReportProgress
 from .accepted_gaps import accepted_among
 from .survey import part_of

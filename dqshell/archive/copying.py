@@ -20,13 +20,13 @@ from ..data_directory.pages import Collector, read_snapshot
 from ..data_directory.segments import Entry
 from ..data_directory.source import ByteSource
 from ..data_directory.start import FIRST_IDS
-from ..datadir.data_places import DataPlace
-from ..datadir.file_times import SLACK
-from ..datadir.packed import LAST
-from ..datadir.packed_file import Mark
 from ..errors import Error
 from ..past.log import elections, open_log
 from ..past.outline import read_effect
+from ..recovery.data_places import DataPlace
+from ..recovery.file_times import SLACK
+from ..recovery.packed import LAST
+from ..recovery.packed_file import Mark
 from ..system.atomic_file import explained
 from ..system.log import Logger
 from ..system.shell_command import shell_command

@@ -10,10 +10,10 @@ from urllib.parse import quote
 
 from .. import products
 from ..data_directory.files import Folder
-from ..datadir.data_owner import APP, owner_of
-from ..datadir.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from ..errors import Error
 from ..products import PLAIN
+from ..recovery.data_owner import APP, owner_of
+from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from ..system import small_files
 from ..system.atomic_file import AtomicFile, explained, scratch_directory, scratch_space
 from ..wording import listed

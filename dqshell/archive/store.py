@@ -14,12 +14,12 @@ from ..data_directory.metadata import RaftMetadata, encode_metadata
 from ..data_directory.names import META, ClosedSegment, closed_segments, snapshot_names
 from ..data_directory.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..data_directory.source import ByteSource, checksum
-from ..datadir.file_times import SLACK
-from ..datadir.packed import LAST, SUFFIX, PackedFolder, is_packed
-from ..datadir.packed_file import Mark, pack
-from ..datadir.saved_member import MEMBER
 from ..errors import Error
 from ..past.outline import Outline
+from ..recovery.file_times import SLACK
+from ..recovery.packed import LAST, SUFFIX, PackedFolder, is_packed
+from ..recovery.packed_file import Mark, pack
+from ..recovery.saved_member import MEMBER
 from ..system.atomic_file import AtomicFile, explained, lock
 
 _MERGED = 64  # small segments that become one

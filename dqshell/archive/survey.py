@@ -10,7 +10,7 @@ from itertools import pairwise
 from time import time as now
 
 from ..data_directory.names import ClosedSegment
-from ..datadir.packed import SUFFIX, PackedFolder
+from ..recovery.packed import SUFFIX, PackedFolder
 from .accepted_gaps import accepted_among
 
 _AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one

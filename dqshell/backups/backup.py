@@ -22,11 +22,11 @@ from ..cluster.status.target import Target
 from ..data_directory.header import SCHEMA_VERSION
 from ..data_directory.pages import SizeCollector
 from ..data_directory.source import PIECE
-from ..datadir.packed import PackedFolder
-from ..datadir.page_file import PageFile, is_machine_failure
-from ..datadir.soundness import Verdict, check_file
 from ..driver import Connection
 from ..errors import Error, ProgrammingError, Refused
+from ..recovery.packed import PackedFolder
+from ..recovery.page_file import PageFile, is_machine_failure
+from ..recovery.soundness import Verdict, check_file
 from ..system import small_files
 from ..system.atomic_file import AtomicFile, MachineError, close, explained
 from ..system.interrupts import look
@@ -39,7 +39,7 @@ from .dump import CopyOptions, fetch, no_database
 
 if TYPE_CHECKING:
     from ..data_directory.description import DataDirectory
-    from ..datadir.data_places import DataPlace
+    from ..recovery.data_places import DataPlace
 
 _log = Logger(__name__)
 
@@ -232,8 +232,8 @@ def extract(
     """
     # A backup from a node needs none of these, which take as long to import as 20 MB take to copy.
     from ..data_directory.directory import read_directory
-    from ..datadir.data_owner import owner_of, steady
-    from ..datadir.inspect import own_member
+    from ..recovery.data_owner import owner_of, steady
+    from ..recovery.inspect import own_member
 
     _log.debug("backing up %s from a data directory", database)
     begun = time()

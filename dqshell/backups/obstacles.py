@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import NamedTuple
 
-from ..datadir.page_file import open_database
-from ..datadir.unknown_schema import THIS_SQLITE
 from ..errors import Error, Refused
+from ..recovery.page_file import open_database
+from ..recovery.unknown_schema import THIS_SQLITE
 from ..sqltext.schema import SchemaReader
 from ..system.shell_command import remote_command
 from .companions import reading_options

@@ -14,10 +14,10 @@ from ..data_directory.damage import Damaged
 from ..data_directory.header import JOURNAL_MODE
 from ..data_directory.pages import read_wal
 from ..data_directory.source import ByteSource
-from ..datadir.page_file import PageFile, scratch_database
-from ..datadir.unknown_schema import THIS_SQLITE, skip_unknown
 from ..driver import Connection, Result
 from ..errors import Error
+from ..recovery.page_file import PageFile, scratch_database
+from ..recovery.unknown_schema import THIS_SQLITE, skip_unknown
 from ..system.atomic_file import scratch_file, scratch_space
 from ..system.interrupts import look
 from ..system.progress import ReportProgress

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
 from ..data_directory.header import HEADER_SIZE, JOURNAL_MODE, MAGIC, page_count, page_size
-from ..datadir.page_file import open_database
-from ..datadir.soundness import check
 from ..driver import Value
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import Error
+from ..recovery.page_file import open_database
+from ..recovery.soundness import check
 from ..sqltext.quoting import fold, quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..system.atomic_file import explained

@@ -60,7 +60,7 @@ class Finding:
         newer       no node reads it, and it has more than the log
         unreadable  the system fails to read it
 
-    There is also DELETED, and the package `datadir` adds more kinds.
+    There is also DELETED, and the package `recovery` adds more kinds.
 
     Because of it, the entries from `first` to `last` cannot be read; both are 0 if no entry is affected. Entries after
     them are lost, too: see DataDirectory.lost.

@@ -10,9 +10,6 @@ from time import localtime, strftime, time
 from typing import NamedTuple
 
 from ..backups.compressed import is_sqlite_file
-from ..datadir.data_places import DataPlace, find_data
-from ..datadir.packed import PackedFolder
-from ..datadir.page_file import scratch_database
 from ..driver import Listener
 from ..errors import ConfigurationError, InterfaceError
 from ..past.changes import INSERT
@@ -21,6 +18,9 @@ from ..past.log import Log, open_newest
 from ..past.opened import FileNode, open_file, open_moment, session_on
 from ..past.selection import during, entry_of, estimate_notice
 from ..past.times import read_time
+from ..recovery.data_places import DataPlace, find_data
+from ..recovery.packed import PackedFolder
+from ..recovery.page_file import scratch_database
 from ..system.atomic_file import scratch_error
 from . import dbctl
 from .clock import PAUSE, renewal

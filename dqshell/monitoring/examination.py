@@ -160,8 +160,8 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
 def _causes_in_directory(
     context: Context, view: View | None, product: products.Product | None, directory: str
 ) -> list[str]:
-    from ..datadir.causes import causes  # a healthy cluster needs none of these
-    from ..datadir.data_places import find_data
+    from ..recovery.causes import causes  # a healthy cluster needs none of these
+    from ..recovery.data_places import find_data
     from ..sandbox.installed import installed_version
     from ..system.atomic_file import explained
 

@@ -12,10 +12,10 @@ from time import time
 
 from ..cluster.status.node import Node, View
 from ..cluster.status.product_health import ProductFindings
-from ..datadir.data_owner import Owner
-from ..datadir.disk import disk_faults, emptied_files
-from ..datadir.local_directories import likely_directories, names_its_node, owner_at
 from ..errors import Error, Interrupted
+from ..recovery.data_owner import Owner
+from ..recovery.disk import disk_faults, emptied_files
+from ..recovery.local_directories import likely_directories, names_its_node, owner_at
 from ..system.atomic_file import explained
 from ..system.shell_command import shell_command
 from .context import Context
@@ -45,7 +45,7 @@ def _named_directories(view: View, directory: str | None) -> list[str]:
         return [directory]
     if os.path.isfile(directory):  # an archive
         return []
-    from ..datadir.data_places import find_data  # slow to import
+    from ..recovery.data_places import find_data  # slow to import
 
     with find_data([directory]) as places:
         return [place.path for place in places if place.path]
@@ -79,7 +79,7 @@ def _add_faults(
     findings: ProductFindings, view: View, node: Node | None, owner: Owner, directory: str, is_named: bool
 ) -> None:
     subject = _subject(owner, directory)
-    # For a node that is down, datadir/causes.py reads the whole directory.
+    # For a node that is down, recovery/causes.py reads the whole directory.
     is_inspected = is_named and node is not None and not node.is_online
     faults = list(disk_faults(directory, with_space=not is_inspected))
     if node is not None and node.is_online:

@@ -12,9 +12,9 @@ from typing import NamedTuple
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.node import View
 from ..cluster.status.product_health import ProductFindings
-from ..datadir.data_places import find_data
 from ..errors import Error, Interrupted, Refused
 from ..past.log import elections
+from ..recovery.data_places import find_data
 from .context import Context
 from .health_check import Checked
 from .sizes import open_database, pages_of

@@ -15,14 +15,14 @@ from ..cluster.status.probe import look, once_led
 from ..cluster.status.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
-from ..datadir.data_places import DataPlace, find_data
-from ..datadir.inspect import inspect
 from ..driver import role_name
 from ..errors import ConfigurationError, Error, Interrupted, reason_of
 from ..output.report import without_keys
 from ..past.history import cluster_history
 from ..past.lines import lines_of
 from ..past.log import open_log
+from ..recovery.data_places import DataPlace, find_data
+from ..recovery.inspect import inspect
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.installed import installed_version
 from ..system.deadline import Deadline

@@ -26,7 +26,7 @@ values, and any moment can be rebuilt.
     schema      the tables of a database, and their rows
     btree       decodes pages
 
-Begin with a place, which `datadir.data_places.find_data` finds in a directory or an archive:
+Begin with a place, which `recovery.data_places.find_data` finds in a directory or an archive:
 
     with open_log(place) as log:
         log.first, log.last                      # the entries that it has

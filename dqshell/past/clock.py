@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 
-from ..datadir.packed import PackedFolder
+from ..recovery.packed import PackedFolder
 from .changes import Change
 from .log import Log, LogEvent, elections
 

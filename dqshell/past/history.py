@@ -12,8 +12,8 @@ from struct import error as struct_error
 
 from ..data_directory.configuration import StoredMember
 from ..data_directory.damage import entries
-from ..datadir.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
+from ..recovery.packed import PackedFolder
 from ..sqltext.quoting import fold
 from ..system.interrupts import look
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at

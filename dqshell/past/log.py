@@ -19,12 +19,12 @@ from ..data_directory.pages import SizeCollector, read_snapshot
 from ..data_directory.segments import Entry, Frames
 from ..data_directory.source import ByteSource
 from ..data_directory.stale import StaleWatch
-from ..datadir.data_owner import steady
-from ..datadir.data_places import DataPlace
-from ..datadir.file_times import plausible
-from ..datadir.packed import PackedFolder
 from ..driver import VOTER
 from ..errors import InterfaceError
+from ..recovery.data_owner import steady
+from ..recovery.data_places import DataPlace
+from ..recovery.file_times import plausible
+from ..recovery.packed import PackedFolder
 from ..system.atomic_file import explained
 from ..system.interrupts import look
 from ..system.shell_command import shell_command

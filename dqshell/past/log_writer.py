@@ -16,12 +16,12 @@ from ..data_directory.directory import read_directory
 from ..data_directory.header import JOURNAL_MODE, page_size
 from ..data_directory.recovery import recover_log
 from ..data_directory.segments import encode_frames
-from ..datadir.data_owner import owner_of, why_running
-from ..datadir.data_places import DataPlace
-from ..datadir.recover_directory import replace
-from ..datadir.recovery import Home
 from ..driver import VOTER
 from ..errors import Refused
+from ..recovery.data_owner import owner_of, why_running
+from ..recovery.data_places import DataPlace
+from ..recovery.recover_directory import replace
+from ..recovery.recovery import Home
 from ..system.atomic_file import scratch_file
 from ..system.shell_command import shell_command
 from .changes import Change, rows_at

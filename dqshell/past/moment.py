@@ -19,9 +19,9 @@ from ..data_directory.damage import Damaged, finding
 from ..data_directory.names import SnapshotName
 from ..data_directory.pages import Collector, read_snapshot
 from ..data_directory.source import ByteSource
-from ..datadir.packed import PackedFolder
-from ..datadir.page_file import PageFile
 from ..errors import Error
+from ..recovery.packed import PackedFolder
+from ..recovery.page_file import PageFile
 from ..system.atomic_file import cannot, scratch_file, scratch_space
 from ..system.interrupts import look
 from ..system.shell_command import shell_command

@@ -13,13 +13,13 @@ from typing import Any, BinaryIO
 from ..backups.compressed import unpacked
 from ..data_directory.header import COUNTER, database_size
 from ..data_directory.source import PIECE
-from ..datadir import soundness
-from ..datadir.packed import PackedFolder
-from ..datadir.page_file import open_database, scratch_database
-from ..datadir.unknown_schema import skip_unknown
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError
+from ..recovery import soundness
+from ..recovery.packed import PackedFolder
+from ..recovery.page_file import open_database, scratch_database
+from ..recovery.unknown_schema import skip_unknown
 from ..sqltext.schema import SchemaObject
 from ..system.interrupts import forget, look, note
 from ..system.progress import ReportProgress

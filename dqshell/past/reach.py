@@ -8,7 +8,7 @@ from time import localtime, strftime, time
 from ..data_directory.chain import chain
 from ..data_directory.files import Folder
 from ..data_directory.names import complete_snapshots, open_segments
-from ..datadir.packed import LAST, PackedFolder
+from ..recovery.packed import LAST, PackedFolder
 from ..wording import duration
 
 _OPEN_SEGMENTS = 3  # of a node; some are only allocated, so the last entry need not be in the last file

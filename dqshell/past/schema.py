@@ -14,10 +14,10 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from ..backups.unfinished import own_name, staged_among
 from ..data_directory.header import COUNTER, SCHEMA_VERSION, page_count
-from ..datadir.page_file import PageFile, is_machine_failure, scratch_database
-from ..datadir.unknown_schema import missing_function
 from ..driver import Value
 from ..errors import Error
+from ..recovery.page_file import PageFile, is_machine_failure, scratch_database
+from ..recovery.unknown_schema import missing_function
 from ..sqltext.definition import without_digit_separators
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader

@@ -18,10 +18,10 @@ from time import time as now
 
 from .. import products
 from ..data_directory.segments import Frames
-from ..datadir.data_places import DataPlace
-from ..datadir.packed import LAST, PackedFolder
 from ..driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ..errors import Error, InterfaceError
+from ..recovery.data_places import DataPlace
+from ..recovery.packed import LAST, PackedFolder
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import fold, text_literal
 from ..system.shell_command import shell_command

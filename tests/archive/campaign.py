@@ -18,11 +18,11 @@ from threading import Event, Thread
 from time import sleep, time
 from typing import TYPE_CHECKING, Any
 
-from dqshell.datadir.packed import PackedFolder
 from dqshell.driver import Session
 from dqshell.errors import Error
 from dqshell.past.opened import open_moment
 from dqshell.past.selection import entry_of
+from dqshell.recovery.packed import PackedFolder
 from tests.archive.recorded_node import log_at
 from tests.conftest import LATENCY_MS, ROOT, running_sandbox
 from tests.snapshots import launcher as with_snapshots

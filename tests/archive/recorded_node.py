@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.datadir.data_places import find_data
 from dqshell.past.log import open_newest
 from dqshell.past.opened import open_moment
 from dqshell.past.selection import during
+from dqshell.recovery.data_places import find_data
 from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
 from tests.past.recorded import Recorded, rows_of
 

@@ -17,7 +17,7 @@ import pytest
 
 from dqshell.archive.store import Store
 from dqshell.data_directory.configuration import Configuration, StoredMember
-from dqshell.datadir.packed import PackedFolder
+from dqshell.recovery.packed import PackedFolder
 from tests.archive.recorded_node import RecordedNode, rows_at
 from tests.cli.program import within
 from tests.conftest import ROOT

@@ -18,8 +18,8 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from dqshell.datadir.packed import PackedFolder
-from dqshell.datadir.packed_file import Mark, pack, read_head, unpack, unpack_as_needed
+from dqshell.recovery.packed import PackedFolder
+from dqshell.recovery.packed_file import Mark, pack, read_head, unpack, unpack_as_needed
 from tests.archive.recorded_node import RecordedNode, rows_at
 from tests.cli.program import within
 from tests.conftest import ROOT

@@ -18,8 +18,8 @@ from dqshell import products
 from dqshell.commands.past.archive import _directory_state
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.datadir.other_members import Answers
-from dqshell.datadir.saved_member import MEMBER, SavedFile, read_member
+from dqshell.recovery.other_members import Answers
+from dqshell.recovery.saved_member import MEMBER, SavedFile, read_member
 from tests.archive.recorded_node import THREE
 from tests.cli.program import Finished, within
 from tests.config import machines
@@ -86,7 +86,7 @@ class Machine:
 
 @pytest.fixture(autouse=True)
 def nobody_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.commands.datadir.recovery.ask_members", lambda *_: Answers())
+    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: Answers())
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.archive.retention import why_too_seldom
 from dqshell.data_directory.files import Folder
-from dqshell.datadir.file_times import plausible
+from dqshell.recovery.file_times import plausible
 from tests.archive.recorded_node import RecordedNode, rows_at
 from tests.archive.test_archive import check, copy, node, to  # noqa: F401
 from tests.cli.program import within

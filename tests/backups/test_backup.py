@@ -20,7 +20,6 @@ import pytest
 from dqshell.backups.backup import back_up, verify
 from dqshell.backups.dump import dump
 from dqshell.cluster.status.target import Target
-from dqshell.datadir import soundness
 from dqshell.driver import Connection, Network, Search, Session
 from dqshell.errors import (
     Cancelled,
@@ -33,6 +32,7 @@ from dqshell.errors import (
     ReadCutOff,
     Refused,
 )
+from dqshell.recovery import soundness
 from dqshell.system import interrupts
 from dqshell.system.atomic_file import AtomicFile
 from tests.driver.nodes import leader_of, transfer

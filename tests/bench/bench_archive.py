@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.data_directory.segments import COMMAND
-from dqshell.datadir.data_places import DataPlace
+from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
 from tests.past.recorded import Recorded
 

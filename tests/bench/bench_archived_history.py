@@ -15,7 +15,7 @@ from pathlib import Path
 
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
-from dqshell.datadir.data_places import DataPlace
+from dqshell.recovery.data_places import DataPlace
 from tests.bench.big import PROGRAM, Run, first_line_after
 from tests.data_directory.build import Home, snapshot_data
 from tests.past.recorded import Recorded

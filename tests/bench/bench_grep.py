@@ -18,7 +18,7 @@ from random import Random
 
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
-from dqshell.datadir.data_places import DataPlace
+from dqshell.recovery.data_places import DataPlace
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
 from tests.bench.big import PROGRAM, Run, first_line_after
 from tests.data_directory.build import Home

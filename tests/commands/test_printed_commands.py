@@ -37,10 +37,10 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
     "products/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
-    "datadir/recovery_steps.py": "next_steps",
-    "datadir/new_machine.py": "steps",  # the step before them leads to that machine
+    "recovery/recovery_steps.py": "next_steps",
+    "recovery/new_machine.py": "steps",  # the step before them leads to that machine
     "products/product.py": "steps_for_lost",
-    "datadir/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
+    "recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
 }
 
 

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
 from dqshell.past.history import history
 from dqshell.past.log import open_log
+from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
 from tests.past.recorded import Recorded
 

@@ -14,12 +14,12 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from dqshell.data_directory.segments import Frames
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.packed import PackedFolder
 from dqshell.past.changes import SCHEMA, UNREADABLE
 from dqshell.past.history import history
 from dqshell.past.log import LogEvent, open_log
 from dqshell.past.moment import Pages
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, page
 from tests.past.recorded import Recorded, record

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Cancelled
 from dqshell.past.btree import Cell
 from dqshell.past.changes import SCHEMA, UNKNOWN, UNREADABLE
 from dqshell.past.history import history
 from dqshell.past.log import open_log
 from dqshell.past.schema import TableDecoder
+from dqshell.recovery.data_places import DataPlace
 from dqshell.system import interrupts
 from tests.data_directory.build import Home, compress, snapshot_data
 from tests.facts import Facts

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
 from dqshell.driver import Listener, Session
 from dqshell.errors import Error
 from dqshell.past.changes import UNKNOWN
 from dqshell.past.history import history
 from dqshell.past.log import open_log
 from dqshell.past.opened import open_moment, session_on
+from dqshell.recovery.data_places import DataPlace
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS, reserved_ports
 from tests.past.recorded import SCHEMA, random_transaction

@@ -17,11 +17,11 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from dqshell.datadir.data_places import find_data
 from dqshell.past.changes import UNREADABLE
 from dqshell.past.history import HistoryEntry
 from dqshell.past.schema import TableDecoder
 from dqshell.past.selection import HiddenEntries, Selection
+from dqshell.recovery.data_places import find_data
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, compress, snapshot_data
 from tests.past.recorded import SCHEMA, Recorded, on_an_extra_table, random_transaction

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import InterfaceError
 from dqshell.past.log import open_log
 from dqshell.past.opened import write_moment
 from dqshell.past.undo import read_undone, undo
+from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
 from tests.facts import Facts
 from tests.past.recorded import Recorded, record, rows_of

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
 from dqshell.products import by_name
+from dqshell.recovery.data_places import DataPlace
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, command, flip
 from tests.facts import Facts

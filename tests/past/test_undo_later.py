@@ -8,8 +8,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.packed import PackedFolder
 from dqshell.past import changes
 from dqshell.past.changes import Change
 from dqshell.past.history import history
@@ -18,6 +16,8 @@ from dqshell.past.undo import checks, later
 from dqshell.past.undo.current_schema import CurrentTable
 from dqshell.past.undo.identity import Identity
 from dqshell.past.undo.rows import UndoneRow
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import command, compress, first_page, snapshot_data
 from tests.facts import Facts

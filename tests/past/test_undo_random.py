@@ -18,8 +18,8 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
+from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
 from tests.past.recorded import Recorded, rows_of
 from tests.past.test_undo import reopened, run, script

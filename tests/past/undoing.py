@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import BARRIER, COMMAND, CONFIGURATION
-from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
+from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import ONE, SIZE, Home, command, compress, segment, snapshot_data
 from tests.facts import Facts
 from tests.past.recorded import Recorded

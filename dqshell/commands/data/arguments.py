@@ -11,7 +11,7 @@ from ...errors import ConfigurationError
 from ...system.shell_command import shell_command
 
 if TYPE_CHECKING:
-    from ...datadir.data_places import DataPlace
+    from ...recovery.data_places import DataPlace
 
 
 def check_order(file: str, database: str, *order: str) -> None:

@@ -16,9 +16,9 @@ from ...backups.obstacles import ONLY_A_PART, find_obstacle, tables_in
 from ...backups.piping import scratch_path, send
 from ...backups.unfinished import is_incomplete, staged_among
 from ...cluster.status.lookup import find_node
-from ...datadir.soundness import check_file
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
+from ...recovery.soundness import check_file
 from ...system.atomic_file import MachineError
 from ...system.compression import ending_of
 from ...system.shell_command import shell_command
@@ -153,9 +153,9 @@ def from_cluster(call: Call, database: str, path: str, node: str | None) -> Mani
 
 def _extract(console: Console, directory: str, database: str, path: str) -> _Copy:
     """Make a backup from a node's data directory."""
-    from ...datadir.data_places import find_data
-    from ...datadir.inspect import has_several_voters
-    from ...datadir.losses import lacks_of_a_backup, unused_files
+    from ...recovery.data_places import find_data
+    from ...recovery.inspect import has_several_voters
+    from ...recovery.losses import lacks_of_a_backup, unused_files
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
@@ -171,10 +171,10 @@ def _extract(console: Console, directory: str, database: str, path: str) -> _Cop
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> _Copy:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
-    from ...datadir.data_places import find_data
     from ...past.log import open_newest
     from ...past.opened import write_moment
     from ...past.selection import during, entry_of, estimate_notice
+    from ...recovery.data_places import find_data
 
     with (
         find_data([directory]) as places,

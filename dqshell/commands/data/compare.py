@@ -13,9 +13,9 @@ from ...cluster.status.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
-from ...datadir.data_places import find_data
 from ...errors import ExitCode, InterfaceError
 from ...past.lines import lines_of
+from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
 from ...wording import counted
 from ..framework.call import Call

@@ -12,11 +12,11 @@ from typing import Any
 from ...backups.backup import back_up
 from ...backups.dump import CopyOptions, NotSafe, dump
 from ...cluster.status.target import Target
-from ...datadir.page_file import open_database
-from ...datadir.unknown_schema import skip_unknown
 from ...driver import Session
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
+from ...recovery.page_file import open_database
+from ...recovery.unknown_schema import skip_unknown
 from ...sql.sizes import Sizes, can_measure, measure
 from ...system.atomic_file import scratch_directory
 from ...wording import readable_size

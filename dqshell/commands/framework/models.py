@@ -79,9 +79,9 @@ def for_session(name: str, session: Session, console: Console) -> str:
 
 def in_directory(name: str, product: Product, directory: str, console: Console) -> str:
     """The database of the model with this name, by the newest data in a directory; or the name itself."""
-    from ...datadir.data_places import find_data  # only the clusters of one product need these
     from ...past.log import open_newest
     from ...past.opened import open_moment, session_on
+    from ...recovery.data_places import find_data  # only the clusters of one product need these
 
     with find_data([directory]) as places, open_newest(places) as log:
         databases = list(log.databases())

@@ -20,13 +20,13 @@ from ...archive.retention import remove_old, why_too_seldom
 from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
 from ...config.schema import number
-from ...datadir.data_places import find_data
-from ...datadir.packed import PackedFolder, is_packed
-from ...datadir.saved_member import UnusableMember, lacking_files, read_member
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...past.reach import shown_time
 from ...products import PLAIN, by_name
+from ...recovery.data_places import find_data
+from ...recovery.packed import PackedFolder, is_packed
+from ...recovery.saved_member import UnusableMember, lacking_files, read_member
 from ...render.values import sanitize
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline

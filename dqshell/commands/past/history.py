@@ -12,8 +12,6 @@ from typing import Any
 import click
 
 from ...config.schema import number
-from ...datadir.data_places import find_data
-from ...datadir.packed import PackedFolder
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...past.changes import UNKNOWN, UNREADABLE
@@ -24,6 +22,8 @@ from ...past.reach import reach_of
 from ...past.selection import HiddenEntries, Selection, product_of, tables_at_end
 from ...past.times import MINUTES_OR_MONTHS
 from ...products import Product, by_name
+from ...recovery.data_places import find_data
+from ...recovery.packed import PackedFolder
 from ...render.json_text import json_of
 from ...sqltext.quoting import fold
 from ...system.progress import Throttle

@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ...datadir.data_places import find_data
-from ...datadir.packed import PackedFolder
 from ...errors import Refused
 from ...kube.guards import check_undo
 from ...past.changes import UPDATE, Change
@@ -14,6 +12,8 @@ from ...past.lines import masked
 from ...past.log import open_newest
 from ...past.selection import during, is_noise, product_of
 from ...past.undo import Span, read_undone, undo, undo_with_advice
+from ...recovery.data_places import find_data
+from ...recovery.packed import PackedFolder
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.result import Result

@@ -10,12 +10,6 @@ from functools import partial
 from time import localtime, strftime
 
 from ...backups.compressed import is_sqlite_file
-from ...datadir.data_owner import is_of_this_machine, product_of, why_running
-from ...datadir.data_places import find_data
-from ...datadir.other_members import ask_members
-from ...datadir.packed import PackedFolder
-from ...datadir.recovery import Home
-from ...datadir.unknown_schema import cannot_read
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console
 from ...output.steps import show_steps
@@ -24,12 +18,18 @@ from ...past.log import Log, open_newest
 from ...past.log_writer import Amendment
 from ...past.opened import FileNode, open_file, open_moment
 from ...past.selection import during, entry_of, estimate_notice
+from ...recovery.data_owner import is_of_this_machine, product_of, why_running
+from ...recovery.data_places import find_data
+from ...recovery.other_members import ask_members
+from ...recovery.packed import PackedFolder
+from ...recovery.recovery import Home
+from ...recovery.unknown_schema import cannot_read
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
 from ...wording import listed
-from ..datadir.ways_to_members import ways_to_members
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
+from ..recovery.ways_to_members import ways_to_members
 
 _ROWS_SHOWN = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"

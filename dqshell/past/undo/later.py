@@ -11,8 +11,8 @@ from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from ...backups.unfinished import staged_among
-from ...datadir.packed import PackedFolder
 from ...driver import Value
+from ...recovery.packed import PackedFolder
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from ..history import history
 from ..log import Log, schema_changes

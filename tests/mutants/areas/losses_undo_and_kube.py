@@ -11,8 +11,8 @@ KUBE_TESTS += ["side_effects"]
 
 AREAS = {
     "losses": Area(
-        sources={"dqshell/datadir/losses.py": "*", "dqshell/datadir/recovery.py": "*"},
-        tests=[f"tests/datadir/test_{name}.py" for name in ("losses", "recovery_plan", "recovery_files", "recovery")],
+        sources={"dqshell/recovery/losses.py": "*", "dqshell/recovery/recovery.py": "*"},
+        tests=[f"tests/recovery/test_{name}.py" for name in ("losses", "recovery_plan", "recovery_files", "recovery")],
     ),
     "undo": Area(
         sources={f"dqshell/past/undo/{name}.py": "*" for name in UNDO},

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.backups.backup import extract, verify
-from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Error, Refused
+from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Database, Home, compress, flip, snapshot_data
 
 if TYPE_CHECKING:

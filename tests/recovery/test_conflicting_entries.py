@@ -7,9 +7,9 @@ import pytest
 from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.data_directory.description import DataDirectory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.inspect import compare, find_odd_entries, inspect
-from dqshell.datadir.recovery import plan, read_home
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.inspect import compare, find_odd_entries, inspect
+from dqshell.recovery.recovery import plan, read_home
 from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
 

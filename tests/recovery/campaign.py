@@ -1,6 +1,6 @@
 """Damage real data directories, and hold `inspect`, `backup --directory` and `recover` against a real node.
 
-    python -m tests.datadir.campaign TRIALS [FIRST_SEED]
+    python -m tests.recovery.campaign TRIALS [FIRST_SEED]
 
 DQSHELL_TEST_LAUNCHER chooses the libdqlite. A directory that shows a fault is kept, and its path is printed.
 """
@@ -21,12 +21,12 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory, mkdtemp
 
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.inspect import Inspection, inspect
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.inspect import Inspection, inspect
 from tests.cli.program import within
 from tests.conftest import reserved_ports
-from tests.datadir.accidents import DETECTABLE, HARMLESS, KINDS, TRACEABLE, Accidents
-from tests.datadir.real_directories import DATABASE, ROWS, Directories, Rows, Verdict, make_directories, start_a_copy
+from tests.recovery.accidents import DETECTABLE, HARMLESS, KINDS, TRACEABLE, Accidents
+from tests.recovery.real_directories import DATABASE, ROWS, Directories, Rows, Verdict, make_directories, start_a_copy
 
 NEVER = 10_000  # entries between snapshots
 _PER_CLUSTER = 40  # trials

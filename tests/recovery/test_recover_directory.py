@@ -16,9 +16,9 @@ import pytest
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.recovery import recover_log
-from dqshell.datadir import recover_directory
-from dqshell.datadir.recover_directory import UNFINISHED, copies_before, interrupted_undo, put_back, replace, undo
 from dqshell.errors import Cancelled, Error, Interrupted, Outcome, Refused
+from dqshell.recovery import recover_directory
+from dqshell.recovery.recover_directory import UNFINISHED, copies_before, interrupted_undo, put_back, replace, undo
 from tests.data_directory.build import Home
 from tests.small_disk import small_disk
 

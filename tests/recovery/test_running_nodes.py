@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.backups.backup import extract
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.inspect import inspect
 from dqshell.driver import Session
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.inspect import inspect
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS, reserved_ports
 from tests.snapshots import launcher as with_snapshots

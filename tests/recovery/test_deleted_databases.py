@@ -39,7 +39,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """The version of libdqlite that the commands find. This process cannot load that of other releases of Debian."""
     machine = {"version": ""}
     for module in "inspection", "recovery":
-        monkeypatch.setattr(f"dqshell.commands.datadir.{module}.installed_version", lambda: machine["version"])
+        monkeypatch.setattr(f"dqshell.commands.recovery.{module}.installed_version", lambda: machine["version"])
     return machine
 
 

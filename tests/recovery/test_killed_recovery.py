@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from dqshell.data_directory.directory import read_directory
-from dqshell.datadir import recover_directory
+from dqshell.recovery import recover_directory
 from tests.cli.program import within
 from tests.config.machines import LXD
-from tests.datadir.test_recovery import listed, lxd_member
 from tests.facts import Facts
+from tests.recovery.test_recovery import listed, lxd_member
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 

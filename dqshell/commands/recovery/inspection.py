@@ -8,15 +8,15 @@ from textwrap import wrap
 
 import click
 
-from ...datadir.data_owner import owner_of, product_of
-from ...datadir.data_places import find_data
-from ...datadir.diagnosis import Diagnosis
-from ...datadir.inspect import Inspection, compare, has_several_voters, newest_of
-from ...datadir.inspect import inspect as read
 from ...driver import ROLE_NAMES
 from ...errors import ExitCode
 from ...output.console import Cell, Fields
 from ...past.reach import Reach, reach_of
+from ...recovery.data_owner import owner_of, product_of
+from ...recovery.data_places import find_data
+from ...recovery.diagnosis import Diagnosis
+from ...recovery.inspect import Inspection, compare, has_several_voters, newest_of
+from ...recovery.inspect import inspect as read
 from ...sandbox.installed import installed_version
 from ...system.atomic_file import cannot
 from ...system.shell_command import shell_command

@@ -15,7 +15,7 @@ from random import Random
 from dqshell.data_directory.contents import read_contents
 from dqshell.data_directory.files import Folder
 from dqshell.data_directory.segments import encode_frames, encode_segment, read_command
-from tests.datadir.real_directories import DATABASE, Directories
+from tests.recovery.real_directories import DATABASE, Directories
 
 CLOSED = "0" + "[0-9]" * 15 + "-" + "[0-9]" * 16
 

@@ -9,19 +9,19 @@ from typing import Any
 
 import click
 
-from ...datadir import recover_directory
-from ...datadir.data_owner import product_of
-from ...datadir.data_places import DataPlace, find_data
-from ...datadir.inspect import age
-from ...datadir.losses import NOTHING_LOST
-from ...datadir.other_members import Answers, ask_members
-from ...datadir.recovery import Home, Recovery, carry_out, plan, read_home, running
-from ...datadir.recovery_steps import next_steps
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...products import PLAIN
+from ...recovery import recover_directory
+from ...recovery.data_owner import product_of
+from ...recovery.data_places import DataPlace, find_data
+from ...recovery.inspect import age
+from ...recovery.losses import NOTHING_LOST
+from ...recovery.other_members import Answers, ask_members
+from ...recovery.recovery import Home, Recovery, carry_out, plan, read_home, running
+from ...recovery.recovery_steps import next_steps
 from ...sandbox.installed import installed_version
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command

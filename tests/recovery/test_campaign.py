@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from tests.conftest import reserved_ports
-from tests.datadir.accidents import KINDS
-from tests.datadir.campaign import run_trial
-from tests.datadir.real_directories import Directories, make_directories
+from tests.recovery.accidents import KINDS
+from tests.recovery.campaign import run_trial
+from tests.recovery.real_directories import Directories, make_directories
 
 pytestmark = pytest.mark.slow
 

@@ -174,7 +174,7 @@ def test_such_entries_are_counted_in_a_subfolder_too(home: Path) -> None:
 def test_no_leader_is_promised_for_a_snapshot_that_this_release_cannot_load(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("dqshell.commands.datadir.recovery.installed_version", lambda: "1.18.7")
+    monkeypatch.setattr("dqshell.commands.recovery.recovery.installed_version", lambda: "1.18.7")
     (home / "snapshot-1-4-77").write_bytes(snapshot_data(library=(first_page(1), b"")))
     assert planned(home) == Facts("may abort", "not compressed")
 

@@ -6,7 +6,7 @@ import os
 import subprocess
 from typing import TYPE_CHECKING
 
-from dqshell.datadir.data_owner import why_running
+from dqshell.recovery.data_owner import why_running
 
 if TYPE_CHECKING:
     from pathlib import Path

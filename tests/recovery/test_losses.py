@@ -6,10 +6,11 @@ import pytest
 
 from dqshell.data_directory.description import Position
 from dqshell.data_directory.misplaced import ASIDE
-from dqshell.datadir.diagnosis import UNCHECKED
-from dqshell.datadir.losses import describe_losses, lacks_of_a_backup, unused_files
 from dqshell.driver import SPARE, STANDBY, VOTER
-from tests.datadir.described import (
+from dqshell.recovery.diagnosis import UNCHECKED
+from dqshell.recovery.losses import describe_losses, lacks_of_a_backup, unused_files
+from tests.facts import Facts
+from tests.recovery.described import (
     BAD_PAGES,
     DISAGREES,
     NEWER_FILE,
@@ -24,7 +25,6 @@ from tests.datadir.described import (
     snapshot,
     unreadable_until,
 )
-from tests.facts import Facts
 
 NOTHING, LOST, PERHAPS = "lost: nothing", "lost", "perhaps lost"
 

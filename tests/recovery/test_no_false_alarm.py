@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.inspect import inspect
 from dqshell.driver import Connection
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.inspect import inspect
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import reserved_ports
 from tests.limits import LIMIT

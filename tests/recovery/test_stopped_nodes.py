@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.backups.backup import extract, verify
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.inspect import compare, inspect
 from dqshell.driver import Session
 from dqshell.errors import Error
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.inspect import compare, inspect
 from dqshell.sandbox import node as node_script
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS, reserved_ports, server_version
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from pathlib import Path
 
-    from dqshell.datadir.inspect import Inspection
+    from dqshell.recovery.inspect import Inspection
 
 SNAPSHOTS_EVERY = 60
 DATABASES = ("library", "a/b")

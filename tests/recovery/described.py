@@ -8,8 +8,8 @@ from dqshell.data_directory.description import DataDirectory, Position, Snapshot
 from dqshell.data_directory.files import Folder
 from dqshell.data_directory.log import Segment
 from dqshell.data_directory.misplaced import NEWER
-from dqshell.datadir.diagnosis import ODD_ENTRY, WRONG_PAGES
 from dqshell.driver import VOTER
+from dqshell.recovery.diagnosis import ODD_ENTRY, WRONG_PAGES
 
 
 def address(id):

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.data_directory.configuration import Configuration, StoredMember
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.inspect import compare, inspect
-from dqshell.datadir.recovery import plan, read_home
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.inspect import compare, inspect
+from dqshell.recovery.recovery import plan, read_home
 from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.datadir.inspect import Inspection
+    from dqshell.recovery.inspect import Inspection
 
 THREE = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9001", 0) for id in (1, 2, 3)), 1)
 

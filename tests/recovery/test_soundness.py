@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.datadir.soundness import Verdict, check, check_file
+from dqshell.recovery.soundness import Verdict, check, check_file
 from dqshell.system.atomic_file import MachineError
 from tests.facts import Facts
 

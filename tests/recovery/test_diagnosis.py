@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from dqshell.data_directory.configuration import StoredMember
-from dqshell.datadir import causes
-from dqshell.datadir.data_places import DataPlace
+from dqshell.recovery import causes
+from dqshell.recovery.data_places import DataPlace
 from tests.cli.program import within
 from tests.data_directory.build import ONE, Home, entries, flip
-from tests.datadir.test_inspect import THREE, homes, look
 from tests.facts import Facts
+from tests.recovery.test_inspect import THREE, homes, look
 
 
 @pytest.fixture

@@ -5,16 +5,16 @@ from __future__ import annotations
 import pytest
 
 from dqshell.data_directory.configuration import StoredMember
-from dqshell.datadir import recovery
-from dqshell.datadir.data_owner import APP, BARE, Owner
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.recovery import Home
-from dqshell.datadir.recovery_steps import next_steps
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Error, ExitCode
+from dqshell.recovery import recovery
+from dqshell.recovery.data_owner import APP, BARE, Owner
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.recovery import Home
+from dqshell.recovery.recovery_steps import next_steps
 from tests.data_directory import build
-from tests.datadir.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until
 from tests.facts import Facts
+from tests.recovery.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until
 
 NEW = address(9)
 

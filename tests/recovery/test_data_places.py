@@ -10,8 +10,8 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from dqshell.data_directory.directory import read_directory
-from dqshell.datadir.data_places import find_data
 from dqshell.errors import Error
+from dqshell.recovery.data_places import find_data
 from tests.config.machines import as_another_user
 from tests.data_directory.build import Home
 
@@ -89,7 +89,7 @@ def test_an_archive_that_does_not_fit_on_the_disk(tmp_path: Path, monkeypatch: p
     with tarfile.open(tmp_path / "plain.tar", "w") as plain, tarfile.open(tmp_path / "packed.tar.gz", "w:gz") as packed:
         for tar in plain, packed:
             tar.add(home(tmp_path / str(tar.name).rpartition("/")[2][:5]).path, "node")
-    monkeypatch.setattr("dqshell.datadir.data_places.free_space", lambda _: 0)
+    monkeypatch.setattr("dqshell.recovery.data_places.free_space", lambda _: 0)
     assert len(shown(tmp_path / "plain.tar")) == 1
     with pytest.raises(Error, match="too little space") as caught:
         shown(tmp_path / "packed.tar.gz")

@@ -8,14 +8,14 @@ import pytest
 
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.datadir import recovery
-from dqshell.datadir.data_places import DataPlace
-from dqshell.datadir.recovery import carry_out, plan, read_home
 from dqshell.errors import Error
+from dqshell.recovery import recovery
+from dqshell.recovery.data_places import DataPlace
+from dqshell.recovery.recovery import carry_out, plan, read_home
 from tests.config.machines import write
 from tests.data_directory.build import Database, Home, segment
-from tests.datadir.test_recovery import MEMBERS, app_files, data
 from tests.facts import Facts
+from tests.recovery.test_recovery import MEMBERS, app_files, data
 
 
 def read(directory, shown="data"):
