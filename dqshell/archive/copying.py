@@ -21,8 +21,8 @@ from ..data_directory.segments import Entry
 from ..data_directory.source import ByteSource
 from ..data_directory.start import FIRST_IDS
 from ..errors import Error
-from ..past.log import elections, open_log
-from ..past.outline import read_effect
+from ..history.log import elections, open_log
+from ..history.outline import read_effect
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import SLACK
 from ..recovery.packed import LAST

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..data_directory.damage import entries
 from ..data_directory.files import Folder
-from ..past.reach import reach_of, shown_time
+from ..history.reach import reach_of, shown_time
 from ..system.log import Logger
 from ..wording import duration
 from .store import Store

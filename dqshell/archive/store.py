@@ -15,7 +15,7 @@ from ..data_directory.names import META, ClosedSegment, closed_segments, snapsho
 from ..data_directory.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..data_directory.source import ByteSource, checksum
 from ..errors import Error
-from ..past.outline import Outline
+from ..history.outline import Outline
 from ..recovery.file_times import SLACK
 from ..recovery.packed import LAST, SUFFIX, PackedFolder, is_packed
 from ..recovery.packed_file import Mark, pack

@@ -22,9 +22,9 @@ from ..data_directory.source import ByteSource
 from ..driver import STANDBY, VOTER, Connection
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
-from ..past.btree import free_pages
-from ..past.changes import RowChanges
-from ..past.moment import Pages
+from ..history.btree import free_pages
+from ..history.changes import RowChanges
+from ..history.moment import Pages
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.deadline import Deadline
 from ..system.interrupts import sleep

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
 
 from ..errors import ProgrammingError
-from ..past.btree import free_pages
-from ..past.changes import rows_at
-from ..past.log import Log, open_log
-from ..past.moment import Moment
+from ..history.btree import free_pages
+from ..history.changes import rows_at
+from ..history.log import Log, open_log
+from ..history.moment import Moment
 from ..recovery.data_places import DataPlace
 from ..system.progress import ReportProgress
 from .results import UNKNOWN, Compared, describe_difference

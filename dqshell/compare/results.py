@@ -7,9 +7,9 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from struct import error as struct_error
 
-from ..past.changes import Change, RowChanges
-from ..past.moment import Pages
-from ..past.schema import ROOT, Unreadable
+from ..history.changes import Change, RowChanges
+from ..history.moment import Pages
+from ..history.schema import ROOT, Unreadable
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 

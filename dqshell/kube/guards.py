@@ -13,7 +13,7 @@ from ..system.shell_command import shell_command
 from .kine import is_kine
 
 if TYPE_CHECKING:
-    from ..past.changes import Change
+    from ..history.changes import Change
 
 
 @dataclass(frozen=True)

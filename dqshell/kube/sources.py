@@ -12,12 +12,12 @@ from typing import NamedTuple
 from ..backups.compressed import is_sqlite_file
 from ..driver import Listener
 from ..errors import ConfigurationError, InterfaceError
-from ..past.changes import INSERT
-from ..past.history import history
-from ..past.log import Log, open_newest
-from ..past.opened import FileNode, open_file, open_moment, session_on
-from ..past.selection import during, entry_of, estimate_notice
-from ..past.times import read_time
+from ..history.changes import INSERT
+from ..history.history import history
+from ..history.log import Log, open_newest
+from ..history.opened import FileNode, open_file, open_moment, session_on
+from ..history.selection import during, entry_of, estimate_notice
+from ..history.times import read_time
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import scratch_database

@@ -13,7 +13,7 @@ from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.node import View
 from ..cluster.status.product_health import ProductFindings
 from ..errors import Error, Interrupted, Refused
-from ..past.log import elections
+from ..history.log import elections
 from ..recovery.data_places import find_data
 from .context import Context
 from .health_check import Checked

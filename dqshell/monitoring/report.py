@@ -17,10 +17,10 @@ from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
 from ..driver import role_name
 from ..errors import ConfigurationError, Error, Interrupted, reason_of
+from ..history.history import cluster_history
+from ..history.lines import lines_of
+from ..history.log import open_log
 from ..output.report import without_keys
-from ..past.history import cluster_history
-from ..past.lines import lines_of
-from ..past.log import open_log
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.inspect import inspect
 from ..render.values import markdown_cell, sanitize

@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING, Any
 
 from dqshell.driver import Session
 from dqshell.errors import Error
-from dqshell.past.opened import open_moment
-from dqshell.past.selection import entry_of
+from dqshell.history.opened import open_moment
+from dqshell.history.selection import entry_of
 from dqshell.recovery.packed import PackedFolder
 from tests.archive.recorded_node import log_at
 from tests.conftest import LATENCY_MS, ROOT, running_sandbox

@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Any
 
 from dqshell.data_directory.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.past.log import open_newest
-from dqshell.past.opened import open_moment
-from dqshell.past.selection import during
+from dqshell.history.log import open_newest
+from dqshell.history.opened import open_moment
+from dqshell.history.selection import during
 from dqshell.recovery.data_places import find_data
 from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
-from tests.past.recorded import Recorded, rows_of
+from tests.history.recorded import Recorded, rows_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from dqshell.past.log import Log
+    from dqshell.history.log import Log
 
 THREE = Configuration(tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in (1, 2, 3)), 1)
 IN_A_SEGMENT = 7  # entries

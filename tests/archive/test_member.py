@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from dqshell import products
-from dqshell.commands.past.archive import _directory_state
+from dqshell.commands.history.archive import _directory_state
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.recovery.other_members import Answers

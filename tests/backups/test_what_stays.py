@@ -124,7 +124,7 @@ def test_one_row_is_followed_across_the_swap(node, monkeypatch, auto_vacuum):
     if auto_vacuum:  # then the swap moves the roots of the new tables
         assert dqshell(node, "--yes", "library", "PRAGMA auto_vacuum=INCREMENTAL; VACUUM").code == 0
     assert dqshell(node, *FORCE, "new.db", "library").code == 0
-    monkeypatch.setattr("dqshell.past.history._timed_from", lambda _: 0)  # as in an archive
+    monkeypatch.setattr("dqshell.history.history._timed_from", lambda _: 0)  # as in an archive
     assert history(node, "--table", "parents", "--key", "1").splitlines() == [Facts("insert"), Facts("'old' -> 'new'")]
 
 

@@ -16,7 +16,7 @@ from dqshell.archive.store import Store
 from dqshell.data_directory.segments import COMMAND
 from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
-from tests.past.recorded import Recorded
+from tests.history.recorded import Recorded
 
 if TYPE_CHECKING:
     from collections.abc import Callable

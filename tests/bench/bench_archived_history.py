@@ -18,7 +18,7 @@ from dqshell.archive.store import Store
 from dqshell.recovery.data_places import DataPlace
 from tests.bench.big import PROGRAM, Run, first_line_after
 from tests.data_directory.build import Home, snapshot_data
-from tests.past.recorded import Recorded
+from tests.history.recorded import Recorded
 
 _EACH = 1000
 _NUMBERS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 20000)"

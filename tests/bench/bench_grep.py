@@ -22,7 +22,7 @@ from dqshell.recovery.data_places import DataPlace
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
 from tests.bench.big import PROGRAM, Run, first_line_after
 from tests.data_directory.build import Home
-from tests.past.recorded import Recorded
+from tests.history.recorded import Recorded
 
 _BEGIN = 1_750_000_000  # the time of the first transaction
 _RARE_EACH = 5000  # transactions, of which one has the rare text

@@ -14,7 +14,7 @@ from dqshell.driver import Session
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of, named_leader, wait_until
-from tests.past.altered import alter, alter_snapshots
+from tests.history.altered import alter, alter_snapshots
 from tests.snapshots import launcher as with_snapshots
 
 if TYPE_CHECKING:

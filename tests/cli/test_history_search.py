@@ -21,7 +21,7 @@ from tests.cli.program import SETTLED, Finished, within
 from tests.conftest import ClusterFactory
 from tests.data_directory.build import SIZE, Home, command
 from tests.facts import Facts
-from tests.past.recorded import Recorded
+from tests.history.recorded import Recorded
 
 LXD = by_name("lxd")
 TABLES = {
@@ -94,7 +94,7 @@ def test_heartbeats_are_left_out_with_a_notice_but_not_for_programs(home: str) -
 def test_a_long_search_shows_its_progress_on_a_terminal(home: str, monkeypatch: pytest.MonkeyPatch) -> None:
     seconds = count()
     monkeypatch.setattr("dqshell.system.progress.monotonic", lambda: next(seconds))  # each entry takes one
-    monkeypatch.setattr("dqshell.past.history._MOST_HELD", 0)
+    monkeypatch.setattr("dqshell.history.history._MOST_HELD", 0)
 
     def screen(*words: str, is_terminal: bool = True) -> str:
         both = StringIO()

@@ -99,7 +99,9 @@ def at_tab(line: str) -> set[str]:
 def test_tab_imports_nothing_heavy(line: str) -> None:
     modules = at_tab(f"dqshell {line}")
     assert not modules & NEVER_IN_A_SCRIPT
-    assert not any(name.startswith(("dqshell.repl.app", "dqshell.past", "dqshell.import_export")) for name in modules)
+    assert not any(
+        name.startswith(("dqshell.repl.app", "dqshell.history", "dqshell.import_export")) for name in modules
+    )
 
 
 def test_tab_asks_nodes_with_little(cluster: Sandbox) -> None:

@@ -9,7 +9,7 @@ import pytest
 from dqshell.compare.directories import compare_directories
 from dqshell.compare.results import SAME, UNKNOWN
 from dqshell.errors import ProgrammingError
-from dqshell.past.log import open_newest
+from dqshell.history.log import open_newest
 from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home, command, first_page
 from tests.recovery.test_inspect import THREE, homes

@@ -15,8 +15,8 @@ from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.sessions import creation
 from dqshell.driver.sessions.foreign_keys import ForeignKeys
 from dqshell.errors import EndangersServer, NoValue, Refused
+from dqshell.history.undo.current_schema import Present
 from dqshell.kube.guards import unnoticed
-from dqshell.past.undo.current_schema import Present
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
 from dqshell.sqltext.extent import affected

@@ -171,9 +171,9 @@ def _extract(console: Console, directory: str, database: str, path: str) -> _Cop
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> _Copy:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
-    from ...past.log import open_newest
-    from ...past.opened import write_moment
-    from ...past.selection import during, entry_of, estimate_notice
+    from ...history.log import open_newest
+    from ...history.opened import write_moment
+    from ...history.selection import during, entry_of, estimate_notice
     from ...recovery.data_places import find_data
 
     with (

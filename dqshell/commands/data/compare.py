@@ -14,7 +14,7 @@ from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
 from ...errors import ExitCode, InterfaceError
-from ...past.lines import lines_of
+from ...history.lines import lines_of
 from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
 from ...wording import counted

@@ -6,7 +6,7 @@ import click
 
 from ...backups.compressed import is_sqlite_file
 from ...errors import InterfaceError
-from ...past.opened import session_on
+from ...history.opened import session_on
 from ...sql.executor import check_reads
 from ...system.shell_command import shell_command
 from ..framework.call import Call

@@ -79,8 +79,8 @@ def for_session(name: str, session: Session, console: Console) -> str:
 
 def in_directory(name: str, product: Product, directory: str, console: Console) -> str:
     """The database of the model with this name, by the newest data in a directory; or the name itself."""
-    from ...past.log import open_newest
-    from ...past.opened import open_moment, session_on
+    from ...history.log import open_newest
+    from ...history.opened import open_moment, session_on
     from ...recovery.data_places import find_data  # only the clusters of one product need these
 
     with find_data([directory]) as places, open_newest(places) as log:

@@ -10,8 +10,8 @@ import click
 
 from ...driver import ROLE_NAMES
 from ...errors import ExitCode
+from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields
-from ...past.reach import Reach, reach_of
 from ...recovery.data_owner import owner_of, product_of
 from ...recovery.data_places import find_data
 from ...recovery.diagnosis import Diagnosis

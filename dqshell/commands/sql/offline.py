@@ -11,13 +11,13 @@ from time import localtime, strftime
 
 from ...backups.compressed import is_sqlite_file
 from ...errors import ConfigurationError, InterfaceError, Refused
+from ...history.lines import lines_of
+from ...history.log import Log, open_newest
+from ...history.log_writer import Amendment
+from ...history.opened import FileNode, open_file, open_moment
+from ...history.selection import during, entry_of, estimate_notice
 from ...output.console import Console
 from ...output.steps import show_steps
-from ...past.lines import lines_of
-from ...past.log import Log, open_newest
-from ...past.log_writer import Amendment
-from ...past.opened import FileNode, open_file, open_moment
-from ...past.selection import during, entry_of, estimate_notice
 from ...recovery.data_owner import is_of_this_machine, product_of, why_running
 from ...recovery.data_places import find_data
 from ...recovery.other_members import ask_members

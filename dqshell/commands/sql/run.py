@@ -175,7 +175,7 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
 
 def _run_offline(call: Call, words: Sequence[str]) -> int:
     """Run SQL on files instead of a cluster."""
-    from ...past.opened import session_on
+    from ...history.opened import session_on
     from .offline import OFFLINE_COMMANDS, open_offline
 
     values = call.values

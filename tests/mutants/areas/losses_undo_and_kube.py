@@ -15,8 +15,8 @@ AREAS = {
         tests=[f"tests/recovery/test_{name}.py" for name in ("losses", "recovery_plan", "recovery_files", "recovery")],
     ),
     "undo": Area(
-        sources={f"dqshell/past/undo/{name}.py": "*" for name in UNDO},
-        tests=["tests/past/test_undo.py", *(f"tests/past/test_undo_{name}.py" for name in UNDO_TESTS)],
+        sources={f"dqshell/history/undo/{name}.py": "*" for name in UNDO},
+        tests=["tests/history/test_undo.py", *(f"tests/history/test_undo_{name}.py" for name in UNDO_TESTS)],
     ),
     "kube": Area(
         sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE} | {"dqshell/system/ordering.py": "*"},

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from tests.facts import Facts
-from tests.past import test_undo_references as references
-from tests.past.test_undo_references import BOB, COUNT, CY, DEMOTE, GUEST, RENAME, REVOKE, USERS
-from tests.past.test_undo_script import (
+from tests.history import test_undo_references as references
+from tests.history.test_undo_references import BOB, COUNT, CY, DEMOTE, GUEST, RENAME, REVOKE, USERS
+from tests.history.test_undo_script import (
     DELETE,
     FTS,
     GONE,
@@ -23,7 +23,7 @@ from tests.past.test_undo_script import (
     UPDATED,
     trigger,
 )
-from tests.past.undoing import History, refused, undo_of, undone
+from tests.history.undoing import History, refused, undo_of, undone
 
 NAMES = "abcdefg"
 

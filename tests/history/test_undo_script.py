@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from tests.facts import Facts
-from tests.past.undoing import UNREADABLE, History, in_doubt, refused, undo_of, undone
+from tests.history.undoing import UNREADABLE, History, in_doubt, refused, undo_of, undone
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE, v)"
 ROWS = TABLE, "INSERT INTO t VALUES (1, 'a', 0), (2, 'b', 0)"

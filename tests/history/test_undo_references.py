@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.data_directory.build import command, first_page
-from tests.past.undoing import ELECTION, UNREADABLE, in_doubt, refused, undo_of, undone
+from tests.history.undoing import ELECTION, UNREADABLE, in_doubt, refused, undo_of, undone
 
 
 def schema(user_key="", grant_key="", action="ON DELETE CASCADE"):

@@ -1,6 +1,6 @@
 """A search that passes over rows shows exactly what one shows that decodes all cells of all written pages.
 
-For more seeds: python -m tests.past.test_sieve N
+For more seeds: python -m tests.history.test_sieve N
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from dqshell.past.changes import UNREADABLE
-from dqshell.past.history import HistoryEntry
-from dqshell.past.schema import TableDecoder
-from dqshell.past.selection import HiddenEntries, Selection
+from dqshell.history.changes import UNREADABLE
+from dqshell.history.history import HistoryEntry
+from dqshell.history.schema import TableDecoder
+from dqshell.history.selection import HiddenEntries, Selection
 from dqshell.recovery.data_places import find_data
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, compress, snapshot_data
-from tests.past.recorded import SCHEMA, Recorded, on_an_extra_table, random_transaction
-from tests.past.test_history import check
+from tests.history.recorded import SCHEMA, Recorded, on_an_extra_table, random_transaction
+from tests.history.test_history import check
 
 BEGIN = 1_750_000_000  # the time of entry 0; one follows each minute
 ENTRIES = 100
@@ -142,11 +142,11 @@ def found(path: Path, selection: Selection) -> tuple[list[HistoryEntry], HiddenE
 def plain_way(steps: list[HistoryEntry] | None = None) -> Iterator[None]:
     """Decode every cell, or take these `steps`, which were found so."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("dqshell.past.sieve.Sieve.sift", lambda *_: None)
+        patch.setattr("dqshell.history.sieve.Sieve.sift", lambda *_: None)
         for module in "changes", "following", "trees":
-            patch.setattr(f"dqshell.past.{module}.differing_offsets", lambda *_: None)
+            patch.setattr(f"dqshell.history.{module}.differing_offsets", lambda *_: None)
         if steps is not None:
-            patch.setattr("dqshell.past.selection.history", lambda *_, **__: iter(steps))
+            patch.setattr("dqshell.history.selection.history", lambda *_, **__: iter(steps))
         yield
 
 
@@ -177,9 +177,9 @@ def compare(path: Path, seed: int, most_texts: int) -> int:
 
 
 def use_small_limits(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr("dqshell.past.history._PAGES_PER_ENTRY", 10**6)  # follow each table
-    patch.setattr("dqshell.past.history._LARGE_STEP", 4)
-    patch.setattr("dqshell.past.moment._MOST_KEPT", 20)
+    patch.setattr("dqshell.history.history._PAGES_PER_ENTRY", 10**6)  # follow each table
+    patch.setattr("dqshell.history.history._LARGE_STEP", 4)
+    patch.setattr("dqshell.history.moment._MOST_KEPT", 20)
 
 
 @pytest.mark.slow

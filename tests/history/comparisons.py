@@ -1,6 +1,6 @@
 """Compare the nodes of a cluster thousands of times, while 200 transactions are written each second.
 
-    python -m tests.past.comparisons 2000
+    python -m tests.history.comparisons 2000
 
 In the second half, nodes are killed and started again, and the leadership moves. No comparison may ever find a
 difference, and each one in the first half must say that the nodes are the same.

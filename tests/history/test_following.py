@@ -1,6 +1,6 @@
 """To follow one table or row gives the same as to read everything.
 
-For more seeds: python -m tests.past.test_following N
+For more seeds: python -m tests.history.test_following N
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from dqshell.data_directory.segments import Frames
-from dqshell.past.changes import SCHEMA, UNREADABLE
-from dqshell.past.history import history
-from dqshell.past.log import LogEvent, open_log
-from dqshell.past.moment import Pages
+from dqshell.history.changes import SCHEMA, UNREADABLE
+from dqshell.history.history import history
+from dqshell.history.log import LogEvent, open_log
+from dqshell.history.moment import Pages
 from dqshell.recovery.data_places import DataPlace
 from dqshell.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, page
-from tests.past.recorded import Recorded, record
-from tests.past.test_history import check
+from tests.history.recorded import Recorded, record
+from tests.history.test_history import check
 
 
 def compare(path: Path, seed: int) -> int:
@@ -60,7 +60,7 @@ def compare(path: Path, seed: int) -> int:
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1])
 def test_following_misses_no_change(tmp_path: Path, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.past.history._PAGES_PER_ENTRY", 10**6)  # however large the database is
+    monkeypatch.setattr("dqshell.history.history._PAGES_PER_ENTRY", 10**6)  # however large the database is
     assert compare(tmp_path, seed) > 100
 
 
@@ -75,7 +75,7 @@ def test_an_index_with_long_keys_may_get_the_root_of_a_table(tmp_path: Path) -> 
 
 
 def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.past.moment._MOST_KEPT", 1)
+    monkeypatch.setattr("dqshell.history.moment._MOST_KEPT", 1)
     with closing(Pages()) as pages:
         pages.keep({2: page(1)})
         pages.defer(LogEvent(2, 1, Frames("library", SIZE, [2], 0)), lambda *_: page(2))
@@ -85,7 +85,7 @@ def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.Monk
 
 if __name__ == "__main__":
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("dqshell.past.history._PAGES_PER_ENTRY", 10**6)
+        patch.setattr("dqshell.history.history._PAGES_PER_ENTRY", 10**6)
         for number in range(int(sys.argv[1])):
             with TemporaryDirectory() as directory:
                 print(number, compare(Path(directory), number), flush=True)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.past.times import read_time
+from dqshell.history.times import read_time
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

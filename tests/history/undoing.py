@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import BARRIER, COMMAND, CONFIGURATION
-from dqshell.past.log import open_log
+from dqshell.history.log import open_log
 from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import ONE, SIZE, Home, command, compress, segment, snapshot_data
 from tests.facts import Facts
-from tests.past.recorded import Recorded
-from tests.past.test_undo import run, script
+from tests.history.recorded import Recorded
+from tests.history.test_undo import run, script
 
 ELECTION = bytes(8)  # in place of a transaction: the entry of a new leader
 MEMBERS = encode_configuration(ONE)  # in place of a transaction: a change of the members

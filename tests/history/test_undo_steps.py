@@ -10,9 +10,9 @@ import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.past.test_undo import run
-from tests.past.test_undo_identity import BOB, DEMOTE, EVE, GUEST, RENAME, REVOKE, SCHEMAS, users
-from tests.past.undoing import History, in_doubt, refused, undo_of, undone
+from tests.history.test_undo import run
+from tests.history.test_undo_identity import BOB, DEMOTE, EVE, GUEST, RENAME, REVOKE, SCHEMAS, users
+from tests.history.undoing import History, in_doubt, refused, undo_of, undone
 
 BOB_AGAIN = EVE.replace("eve", "bob")
 LIKE_BOB = "UPDATE users SET name = 'bob', n = 0 WHERE id = 2"

@@ -1,7 +1,7 @@
 """Random transactions that reuse ids often, then an undo: the result is exactly the referee's, or nothing has changed.
 
 The referee gives each row an identity that is not in the database: SQLite's temporary triggers note each INSERT. For
-more seeds, with 12 single undos and a series of undos each: python -m tests.past.test_undo_random N
+more seeds, with 12 single undos and a series of undos each: python -m tests.history.test_undo_random N
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from dqshell.past.log import open_log
+from dqshell.history.log import open_log
 from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
-from tests.past.recorded import Recorded, rows_of
-from tests.past.test_undo import reopened, run, script
+from tests.history.recorded import Recorded, rows_of
+from tests.history.test_undo import reopened, run, script
 
 TABLES = (
     "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT {unique}, grants INTEGER DEFAULT 0, n, updated_at DEFAULT 0)",

@@ -21,8 +21,8 @@ from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
 from ...config.schema import number
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
+from ...history.reach import shown_time
 from ...output.console import Console
-from ...past.reach import shown_time
 from ...products import PLAIN, by_name
 from ...recovery.data_places import find_data
 from ...recovery.packed import PackedFolder, is_packed

@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import InterfaceError
-from dqshell.past.log import open_log
-from dqshell.past.opened import write_moment
-from dqshell.past.undo import read_undone, undo
+from dqshell.history.log import open_log
+from dqshell.history.opened import write_moment
+from dqshell.history.undo import read_undone, undo
 from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
 from tests.facts import Facts
-from tests.past.recorded import Recorded, record, rows_of
+from tests.history.recorded import Recorded, record, rows_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from dqshell.past.log import Log
+    from dqshell.history.log import Log
 
 ENTRIES = 60
 
@@ -424,7 +424,7 @@ def test_the_log_counts_the_rows_and_has_no_value(tmp_path: Path, caplog: pytest
     database = Recorded(tmp_path / "library")
     statements = "CREATE TABLE t(k TEXT PRIMARY KEY)", "INSERT INTO t VALUES ('private-1'), ('private-2')"
     home.write(1, [database.run(statement) or b"" for statement in statements])
-    with open_log(DataPlace(str(home), "home")) as log, caplog.at_level("DEBUG", "dqshell.past"):
+    with open_log(DataPlace(str(home), "home")) as log, caplog.at_level("DEBUG", "dqshell.history"):
         script(log, log.last)
     assert Facts("2 rows") in caplog.messages
     assert "private" not in caplog.text

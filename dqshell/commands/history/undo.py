@@ -6,12 +6,12 @@ import re
 from collections.abc import Sequence
 
 from ...errors import Refused
+from ...history.changes import UPDATE, Change
+from ...history.lines import masked
+from ...history.log import open_newest
+from ...history.selection import during, is_noise, product_of
+from ...history.undo import Span, read_undone, undo, undo_with_advice
 from ...kube.guards import check_undo
-from ...past.changes import UPDATE, Change
-from ...past.lines import masked
-from ...past.log import open_newest
-from ...past.selection import during, is_noise, product_of
-from ...past.undo import Span, read_undone, undo, undo_with_advice
 from ...recovery.data_places import find_data
 from ...recovery.packed import PackedFolder
 from ...system.shell_command import shell_command

@@ -8,21 +8,21 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell.past import changes
-from dqshell.past.changes import Change
-from dqshell.past.history import history
-from dqshell.past.log import open_log
-from dqshell.past.undo import checks, later
-from dqshell.past.undo.current_schema import CurrentTable
-from dqshell.past.undo.identity import Identity
-from dqshell.past.undo.rows import UndoneRow
+from dqshell.history import changes
+from dqshell.history.changes import Change
+from dqshell.history.history import history
+from dqshell.history.log import open_log
+from dqshell.history.undo import checks, later
+from dqshell.history.undo.current_schema import CurrentTable
+from dqshell.history.undo.identity import Identity
+from dqshell.history.undo.rows import UndoneRow
 from dqshell.recovery.data_places import DataPlace
 from dqshell.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import command, compress, first_page, snapshot_data
 from tests.facts import Facts
-from tests.past.test_undo import script
-from tests.past.test_undo_references import (
+from tests.history.test_undo import script
+from tests.history.test_undo_references import (
     ADMIN,
     ANN_IS_BOB,
     BOB,
@@ -40,8 +40,8 @@ from tests.past.test_undo_references import (
     by_name,
     grant,
 )
-from tests.past.test_undo_script import FTS, GAPS, MOVE, OTHER
-from tests.past.undoing import ELECTION, History, in_doubt, refused, undo_of, undone
+from tests.history.test_undo_script import FTS, GAPS, MOVE, OTHER
+from tests.history.undoing import ELECTION, History, in_doubt, refused, undo_of, undone
 
 
 def spy(monkeypatch, module, name):

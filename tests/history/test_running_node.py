@@ -9,20 +9,20 @@ import pytest
 
 from dqshell.driver import Listener, Session
 from dqshell.errors import Error
-from dqshell.past.changes import UNKNOWN
-from dqshell.past.history import history
-from dqshell.past.log import open_log
-from dqshell.past.opened import open_moment, session_on
+from dqshell.history.changes import UNKNOWN
+from dqshell.history.history import history
+from dqshell.history.log import open_log
+from dqshell.history.opened import open_moment, session_on
 from dqshell.recovery.data_places import DataPlace
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS, reserved_ports
-from tests.past.recorded import SCHEMA, random_transaction
+from tests.history.recorded import SCHEMA, random_transaction
 from tests.snapshots import launcher as with_snapshots
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from dqshell.past.log import Log
+    from dqshell.history.log import Log
 
     Rows = dict[tuple[str, Any], Mapping[str, Any]]
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.past.test_undo import taken_back, values
+from tests.history.test_undo import taken_back, values
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -6,9 +6,9 @@ import pytest
 
 from dqshell.data_directory.header import MAGIC
 from tests.data_directory.build import SIZE, command, first_page
-from tests.past.test_undo_identity import BOB, EVE, GUEST, RENAME, REVOKE, VACUUM, users
-from tests.past.test_undo_steps import BOB_AGAIN, LIKE_BOB
-from tests.past.undoing import ELECTION, MEMBERS, RECOVERY, History, in_doubt, refused, undo_of, undone
+from tests.history.test_undo_identity import BOB, EVE, GUEST, RENAME, REVOKE, VACUUM, users
+from tests.history.test_undo_steps import BOB_AGAIN, LIKE_BOB
+from tests.history.undoing import ELECTION, MEMBERS, RECOVERY, History, in_doubt, refused, undo_of, undone
 
 STAMP = "CREATE TRIGGER g AFTER UPDATE OF kind ON users BEGIN UPDATE users SET n = datetime() WHERE id = new.id; END"
 TOUCH = "UPDATE users SET n = n + 1"

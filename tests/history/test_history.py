@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.errors import Cancelled
-from dqshell.past.btree import Cell
-from dqshell.past.changes import SCHEMA, UNKNOWN, UNREADABLE
-from dqshell.past.history import history
-from dqshell.past.log import open_log
-from dqshell.past.schema import TableDecoder
+from dqshell.history.btree import Cell
+from dqshell.history.changes import SCHEMA, UNKNOWN, UNREADABLE
+from dqshell.history.history import history
+from dqshell.history.log import open_log
+from dqshell.history.schema import TableDecoder
 from dqshell.recovery.data_places import DataPlace
 from dqshell.system import interrupts
 from tests.data_directory.build import Home, compress, snapshot_data
 from tests.facts import Facts
-from tests.past.recorded import Recorded, record
+from tests.history.recorded import Recorded, record
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.past.history import HistoryEntry
-    from tests.past.recorded import Rows
+    from dqshell.history.history import HistoryEntry
+    from tests.history.recorded import Rows
 
 ENTRIES = 70
 

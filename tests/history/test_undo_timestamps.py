@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.sqltext.assignments import assignments
 from tests.facts import Facts
-from tests.past.undoing import History, refused, undo_of, undone
+from tests.history.undoing import History, refused, undo_of, undone
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v, at)", "INSERT INTO t VALUES (1, 'old', 7), (2, 'old', NULL)"
 CHANGE = "UPDATE t SET v = 'new' WHERE id = 1"

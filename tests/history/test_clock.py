@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.past.history import history
-from dqshell.past.log import open_log
+from dqshell.history.history import history
+from dqshell.history.log import open_log
 from dqshell.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
-from tests.past.recorded import Recorded
+from tests.history.recorded import Recorded
 
 if TYPE_CHECKING:
     from pathlib import Path

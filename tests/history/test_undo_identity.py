@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.past.log import open_log
+from dqshell.history.log import open_log
 from dqshell.products import by_name
 from dqshell.recovery.data_places import DataPlace
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, command, flip
 from tests.facts import Facts
-from tests.past.recorded import Recorded
-from tests.past.test_undo import reopened, run, script, taken_back, values
+from tests.history.recorded import Recorded
+from tests.history.test_undo import reopened, run, script, taken_back, values
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -208,7 +208,7 @@ def test_a_log_that_damage_ends_early_is_named(tmp_path: Path) -> None:
 
 
 def test_the_secrets_of_a_parent_do_not_get_into_the_script(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.past.undo.product_of", lambda _: by_name("lxd"))
+    monkeypatch.setattr("dqshell.history.undo.product_of", lambda _: by_name("lxd"))
     (tmp_path / "home").mkdir()
     home, database = Home(tmp_path / "home"), Recorded(tmp_path / "library")
     tables = "CREATE TABLE config(id INTEGER PRIMARY KEY, key, value)", "CREATE TABLE c(id REFERENCES config)"

@@ -13,14 +13,14 @@ import click
 
 from ...config.schema import number
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
+from ...history.changes import UNKNOWN, UNREADABLE
+from ...history.history import HistoryEntry
+from ...history.lines import masked, step_lines
+from ...history.log import Log, open_rest
+from ...history.reach import reach_of
+from ...history.selection import HiddenEntries, Selection, product_of, tables_at_end
+from ...history.times import MINUTES_OR_MONTHS
 from ...output.console import Console
-from ...past.changes import UNKNOWN, UNREADABLE
-from ...past.history import HistoryEntry
-from ...past.lines import masked, step_lines
-from ...past.log import Log, open_rest
-from ...past.reach import reach_of
-from ...past.selection import HiddenEntries, Selection, product_of, tables_at_end
-from ...past.times import MINUTES_OR_MONTHS
 from ...products import Product, by_name
 from ...recovery.data_places import find_data
 from ...recovery.packed import PackedFolder
