@@ -8,9 +8,9 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import pairwise
 
+from ..applications import PLAIN, Product
 from ..data_directory.damage import entries
 from ..data_directory.names import ClosedSegment
-from ..products import PLAIN, Product
 from ..recovery.database_copies import Copies
 from ..recovery.diagnosis import UNCHECKED
 from ..recovery.inspect import read_and_check

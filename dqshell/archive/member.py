@@ -8,10 +8,10 @@ from contextlib import closing, suppress
 from glob import glob
 from urllib.parse import quote
 
-from .. import products
+from .. import applications
+from ..applications import PLAIN
 from ..data_directory.files import Folder
 from ..errors import Error
-from ..products import PLAIN
 from ..recovery.data_owner import APP, owner_of
 from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from ..system import small_files
@@ -29,7 +29,7 @@ class LiveMember:
         self._directory = directory
         owner = owner_of(Folder(directory))
         self._address = owner.address
-        product = products.by_name(named) or products.by_path(owner.family, directory)
+        product = applications.by_name(named) or applications.by_path(owner.family, directory)
         self._product = product if product.name and product.files.root_of(directory) else PLAIN
         self._root = self._product.files.root_of(directory)
         self._secret: set[str] = set()

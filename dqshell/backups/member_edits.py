@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ..applications.facts import Identities, TrustTable
 from ..driver import Value
-from ..products.facts import Identities, TrustTable
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaReader
 from .roster import Pair, Roster

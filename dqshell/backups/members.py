@@ -18,10 +18,10 @@ import os
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from .. import products
+from .. import applications
+from ..applications.facts import Identities, Listed
 from ..driver import Session
 from ..errors import Refused
-from ..products.facts import Identities, Listed
 from ..system.shell_command import shell_command
 from ..wording import listed
 from . import member_edits
@@ -38,17 +38,17 @@ class MemberCheck:
         self._session = session
         self._source = source
         self._warn = warn
-        self._product = products.PLAIN
+        self._product = applications.PLAIN
         self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
         self._compared: list[Listed] = []
 
     def reconcile(self) -> None:
         """Make `source` read as if it had today's members, or raise Refused. Changes neither file nor database."""
         database, known = self._session.database, self._session.network.product
-        if database not in products.DATABASES:
+        if database not in applications.DATABASES:
             return
         tables = content_of(self._session)
-        product = products.by_tables(tables, known) or products.by_tables(self._source.content, known)
+        product = applications.by_tables(tables, known) or applications.by_tables(self._source.content, known)
         if product is None or product.database != database or not product.member_tables:
             return
         self._product = product

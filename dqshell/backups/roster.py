@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from ..applications import Product
+from ..applications.facts import Listed, Tables, TrustTable
+from ..applications.product import has_columns
 from ..cluster.status.product_members import tables_of, tables_sql
 from ..driver import Value
-from ..products import Product
-from ..products.facts import Listed, Tables, TrustTable
-from ..products.product import has_columns
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import Query
 

@@ -1,6 +1,6 @@
 """Define profiles: names that stand for the settings of a cluster on this machine.
 
-`dqshell.products` has all profiles but the sandbox's. Nothing is ever written where they look.
+`dqshell.applications` has all profiles but the sandbox's. Nothing is ever written where they look.
 """
 
 from __future__ import annotations

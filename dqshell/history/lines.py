@@ -10,7 +10,7 @@ from itertools import groupby
 from operator import attrgetter
 from time import strftime
 
-from ..products import Product
+from ..applications import Product
 from ..render.values import blob_literal, cell_width, real_text, sanitize
 from ..sqltext.quoting import text_literal
 from ..system.interrupts import look

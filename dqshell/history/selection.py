@@ -16,7 +16,7 @@ from itertools import chain, islice
 from math import inf
 from time import time as now
 
-from .. import products
+from .. import applications
 from ..data_directory.segments import Frames
 from ..driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ..errors import Error, InterfaceError
@@ -271,9 +271,9 @@ def _writes_only_first_page(frames: Frames | None) -> bool:
 
 
 @lru_cache(maxsize=64)
-def product_of(tables: frozenset[str]) -> products.Product | None:
+def product_of(tables: frozenset[str]) -> applications.Product | None:
     """The product whose database has these tables."""
-    return products.by_tables(tables)
+    return applications.by_tables(tables)
 
 
 def tables_at_end(log: Log, database: str | None) -> list[frozenset[str]]:
@@ -292,7 +292,7 @@ def is_noise(step: HistoryEntry) -> bool:
     return product is not None and bool(step.changes) and all(_is_noise(product, change) for change in step.changes)
 
 
-def _is_noise(product: products.Product, change: Change) -> bool:
+def _is_noise(product: applications.Product, change: Change) -> bool:
     if change.change not in (INSERT, UPDATE, DELETE):
         return False
     before, after = change.before, change.after

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from time import time
 
+from ..applications import Product
 from ..cluster.status.product_health import ProductFindings
-from ..products import Product
 from ..system.shell_command import shell_command
 from ..wording import counted
 from .compaction import compaction_of

@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..products import Product
-from ..products.kubernetes import Kubernetes
+from ..applications import Product
+from ..applications.kubernetes import Kubernetes
 from ..wording import duration, listed
 from .clock import REACH
 from .kine import END, Kine, Row

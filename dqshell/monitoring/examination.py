@@ -9,7 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from functools import partial
 
-from .. import products
+from .. import applications
 from ..backups import unfinished
 from ..cluster.status import product_members
 from ..cluster.status.kept_connections import borrow
@@ -34,7 +34,7 @@ def examine(
     product = network.product
     if database is None and product is not None:
         database = product.database
-    if database is None and context.database in products.DATABASES:
+    if database is None and context.database in applications.DATABASES:
         database = context.database
     membership = Membership(product)
     content = ProductFindings()
@@ -147,7 +147,7 @@ def add_local_causes(findings: ProductFindings, context: Context, view: View, di
 
 def with_local_causes(error: ConfigurationError, context: Context) -> ConfigurationError:
     """The error with more advice if a product's files do not even name the nodes, and its directory shows why."""
-    product = products.by_name(context.product)
+    product = applications.by_name(context.product)
     if product is None:
         return error
     advice = [error.advice] if error.advice else []
@@ -158,7 +158,7 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
 
 
 def _causes_in_directory(
-    context: Context, view: View | None, product: products.Product | None, directory: str
+    context: Context, view: View | None, product: applications.Product | None, directory: str
 ) -> list[str]:
     from ..recovery.causes import causes  # a healthy cluster needs none of these
     from ..recovery.data_places import find_data

@@ -6,10 +6,10 @@ import os
 from collections.abc import Callable, Iterator
 from time import gmtime, strftime
 
+from ..applications import Product
 from ..cluster.status.node import View
 from ..data_directory.damage import DELETED
 from ..data_directory.names import METADATA
-from ..products import Product
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted

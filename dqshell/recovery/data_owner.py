@@ -18,11 +18,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 
-from .. import products
+from .. import applications
+from ..applications import PLAIN, Product
 from ..data_directory.description import DataDirectory
 from ..data_directory.files import Folder, HeldFolder
 from ..data_directory.names import LOCK
-from ..products import PLAIN, Product
 from ..system import small_files
 from ..system.atomic_file import lock
 
@@ -43,7 +43,7 @@ class Owner:
 
 def owner_of(files: Folder) -> Owner:
     """Find the owner of a data directory, as far as possible. Changes nothing."""
-    family = products.by_files(files)
+    family = applications.by_files(files)
     try:
         members = family.local_members(files)
     except OSError:
@@ -63,12 +63,12 @@ def product_of(owner: Owner, directory: DataDirectory, shown: str, named: str | 
     `named`: the user's choice with -C, which counts, because the directory may be a copy. Otherwise its path tells, in
     `shown` if it is in an archive.
     """
-    if product := products.by_name(named):
+    if product := applications.by_name(named):
         return product
     if owner.kind == BARE and owner.family is PLAIN:
         return PLAIN
     compresses = not directory.snapshot or directory.snapshot.compressed
-    return products.by_path(owner.family, directory.path or shown, compresses)
+    return applications.by_path(owner.family, directory.path or shown, compresses)
 
 
 def _exists(files: Folder, name: str) -> bool:

@@ -13,7 +13,7 @@ from lzma import LZMAError
 from posixpath import dirname, join, normpath, split
 from typing import TYPE_CHECKING, BinaryIO, cast
 
-from .. import products
+from .. import applications
 from ..data_directory.files import Folder, open_part
 from ..data_directory.names import METADATA, is_our_copy, is_read_by_nodes
 from ..data_directory.segments import may_be_segment
@@ -34,7 +34,7 @@ _DATA = re.compile(
 )
 # Files that tell the owner.
 _BESIDE = {"info.yaml", "cluster.yaml", "server-info", "sandbox.json"}
-_BESIDE |= {split(product.beside)[1] for product in products.ALL if product.beside}
+_BESIDE |= {split(product.beside)[1] for product in applications.ALL if product.beside}
 
 _DEPTH = 4  # directories; products keep it up to three below their own
 _MOST = 2000  # directories to search

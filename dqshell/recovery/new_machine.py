@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ..products import PLAIN, Product
-from ..products.facts import Recovered
+from ..applications import PLAIN, Product
+from ..applications.facts import Recovered
 from ..system.atomic_file import explained, scratch_directory
 from ..system.shell_command import shell_command
 from ..wording import listed

@@ -8,7 +8,9 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from glob import glob
 
-from .. import products
+from .. import applications
+from ..applications import PLAIN, Product
+from ..applications.facts import Recovered, Tables
 from ..cluster.status.node import find_member
 from ..cluster.status.product_members import tables_of, tables_sql
 from ..data_directory.configuration import StoredMember
@@ -17,8 +19,6 @@ from ..data_directory.names import LOCK
 from ..data_directory.recovery import recover_log
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
-from ..products import PLAIN, Product
-from ..products.facts import Recovered, Tables
 from ..system.atomic_file import explained
 from ..system.log import Logger
 from ..system.progress import ReportProgress
@@ -285,7 +285,7 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
 def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
     """The tables of the product's database, and its names for the members, by address. Its files often lack them."""
     names = dict(owner.names)
-    for family in products.ALL:
+    for family in applications.ALL:
         tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
         if sql := family.members_sql(tables):
             with suppress(ValueError, TypeError, AttributeError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from ..products import PLAIN
+from ..applications import PLAIN
 from ..system.shell_command import shell_command
 from ..wording import listed, plural
 from .app_files import address_line

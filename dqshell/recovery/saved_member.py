@@ -15,9 +15,9 @@ from io import BytesIO
 from time import time
 from typing import BinaryIO, cast
 
-from .. import products
+from .. import applications
+from ..applications import PLAIN, Product
 from ..data_directory.files import Folder
-from ..products import PLAIN, Product
 from .database_copies import Copies
 
 MEMBER = "member.tar.gz"
@@ -46,7 +46,7 @@ class SavedMember:
 
     @property
     def product(self) -> Product:
-        return products.by_name(self.application) or PLAIN
+        return applications.by_name(self.application) or PLAIN
 
     @property
     def absent(self) -> list[str]:
@@ -111,8 +111,10 @@ def lacking_files(product: Product, saved: SavedMember | None) -> list[str]:
 
 def product_in(copies: Copies) -> Product:
     """The product that the tables of these databases suggest, for an archive that does not name one."""
-    for database in sorted(products.DATABASES):
-        if product := products.by_tables([name for (name,) in copies.rows(database, "SELECT name FROM sqlite_master")]):
+    for database in sorted(applications.DATABASES):
+        if product := applications.by_tables(
+            [name for (name,) in copies.rows(database, "SELECT name FROM sqlite_master")]
+        ):
             return product
     return PLAIN
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.commands.history.archive import _directory_state
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
@@ -38,7 +38,7 @@ class Machine:
     """The files of the first member of an application, and their archive."""
 
     def __init__(self, path: Path, name: str, *tables: str) -> None:
-        product = products.by_name(name)
+        product = applications.by_name(name)
         self.name, self.root, self.to = name, path / "root", path / "to"
         self.home = self.root / (product.directories[-1][1:] if product else "srv/shop")
         self.data = self.home / (product.data if product else "")
@@ -233,10 +233,10 @@ def test_a_program_of_go_dqlite_gets_its_files_and_their_owner(tmp_path: Path) -
     assert (ONE in (shop.data / "info.yaml").read_text(), TWO in (shop.data / "cluster.yaml").read_text()) == (1, 0)
 
 
-@pytest.mark.parametrize("name", [product.name for product in products.ALL if not product.files.is_tested])
+@pytest.mark.parametrize("name", [product.name for product in applications.ALL if not product.files.is_tested])
 def test_the_other_applications_get_their_files_back_without_a_promise(tmp_path: Path, name: str) -> None:
     machine = Machine(tmp_path, name)
-    files = products.by_name(name).files
+    files = applications.by_name(name).files
     root = Path(files.root_of(str(machine.data)))
     paths = [pattern.replace("*", "runtime") for pattern in files.needed + files.secret]
     for path in paths:

@@ -142,7 +142,7 @@ def site(nodes: Sandbox, files: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(second_look, "SECONDS", 0.0)
     monkeypatch.setattr("dqshell.backups.followers.ELECTION_TIMEOUT", 0.0)
-    monkeypatch.setattr("dqshell.products.DATABASES", ())  # or the name would be taken for that of Juju's
+    monkeypatch.setattr("dqshell.applications.DATABASES", ())  # or the name would be taken for that of Juju's
     check.readmit(nodes)
     check.on_leader(nodes, DATABASE, shop.fill, "make the tables")
     return Site(nodes, files, tmp_path)

@@ -12,8 +12,8 @@ from time import time
 
 import pytest
 
+from dqshell.applications import by_name
 from dqshell.cli.main import run
-from dqshell.products import by_name
 from dqshell.render.values import cell_width
 from dqshell.system.environment import Environment
 from tests.archive.recorded_node import RecordedNode

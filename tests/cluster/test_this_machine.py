@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.cluster.status.node import Node, View
 from dqshell.driver.transport import Via
 from dqshell.errors import InterfaceError
@@ -62,7 +62,7 @@ def test_the_files_of_the_application_go_before_addresses(tmp_path, name, path, 
     machines.microcluster(tmp_path)
     machines.write(tmp_path, path, text)
     view = view_of(HERE, ELSEWHERE)
-    view.product = products.by_name(name).here({"DQSHELL_ROOT": str(tmp_path)})
+    view.product = applications.by_name(name).here({"DQSHELL_ROOT": str(tmp_path)})
     assert view.find("self").address == ELSEWHERE
     view.nodes.pop()
     assert refusal(view) == Facts(ELSEWHERE, "not a node of this cluster")

@@ -14,6 +14,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from dqshell.applications import PROFILES
 from dqshell.commands.framework import kept_options
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.kept_options import missing_options
@@ -24,7 +25,6 @@ from dqshell.driver import Session
 from dqshell.errors import Busy
 from dqshell.kube.kubectl import kubectl
 from dqshell.output.wrapping import between_words
-from dqshell.products import PROFILES
 from dqshell.system.shell_command import GIVEN
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.operator import Operator
 from dqshell.driver import SPARE, VOTER, Network, Session
@@ -30,7 +30,7 @@ def lxd(cluster: Sandbox) -> Iterator[Target]:
         for number, address in enumerate(_ADDRESSES, 1):
             session.run("INSERT INTO nodes VALUES (?, ?, ?)", (number, f"m {number}", address))
         network = Network()
-        network.product = products.by_name("lxd")
+        network.product = applications.by_name("lxd")
         yield Target(cluster.addresses, network)
         session.run("DROP TABLE nodes")
         session.run("DROP TABLE nodes_roles")

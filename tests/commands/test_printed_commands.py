@@ -11,12 +11,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.system.shell_command import GIVEN, PROGRAMS, Sudo
 from tests.commands.hints import PACKAGE
 
 _MAKERS = ("shell_command", "exact_command", "remote_command")
-_TOOLS = tuple(product.tool for product in products.ALL)
+_TOOLS = tuple(product.tool for product in applications.ALL)
 _AS_TEXT = re.compile(
     rf"(?:^|`|: |\n +|&& |\| |\b(?:[Rr]un|[Uu]se|[Tt]ype) )(?:sudo|{'|'.join(PROGRAMS + _TOOLS)}) "
     r"(?!out |could |for )"  # "find out" begins a sentence
@@ -36,10 +36,10 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
-    "products/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
+    "applications/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
     "recovery/recovery_steps.py": "next_steps",
     "recovery/new_machine.py": "steps",  # the step before them leads to that machine
-    "products/product.py": "steps_for_lost",
+    "applications/product.py": "steps_for_lost",
     "recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
 }
 
@@ -96,8 +96,8 @@ def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
 
 
-@pytest.mark.parametrize("product", products.ALL, ids=lambda product: product.name)
-def test_all_commands_of_an_application_get_sudo(product: products.Product) -> None:
+@pytest.mark.parametrize("product", applications.ALL, ids=lambda product: product.name)
+def test_all_commands_of_an_application_get_sudo(product: applications.Product) -> None:
     with GIVEN:
         GIVEN.sudo = lambda: Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))
         commands = [line for home in product.directories for line in vars(product.service(home)).values()]

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.applications import by_name
 from dqshell.history.log import open_log
-from dqshell.products import by_name
 from dqshell.recovery.data_places import DataPlace
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, command, flip

@@ -6,13 +6,13 @@ import json
 import sqlite3
 from types import SimpleNamespace
 
+from dqshell.applications import PLAIN
 from dqshell.kube.kine import Kine
 from dqshell.kube.values import decode
 from dqshell.kube.writing import plans
 from dqshell.kube.writing.declared import ObjectState
 from dqshell.kube.writing.draft import Draft
 from dqshell.kube.writing.statements import Written, write
-from dqshell.products import PLAIN
 from tests.kube.table import OLD_PAIR, Table, encode, key_of, thing
 
 CAT = "example.com/v1/Cat"

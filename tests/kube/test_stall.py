@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.kube.kine import Kine
 from dqshell.kube.sources import open_source
 from dqshell.kube.stall import stall_of, stalled_watch
@@ -166,7 +166,7 @@ def test_a_new_pod_that_nobody_looks_at(settled: File, rows: list[dict[str, Any]
 def test_the_cure_has_the_services_of_the_product(settled: File) -> None:
     settled.put(workload(2, 1))
     renew(settled, 10, 100)
-    stall = stall_of(lambda sql, *params: settled.run(sql, params), products.by_name("microk8s"))
+    stall = stall_of(lambda sql, *params: settled.run(sql, params), applications.by_name("microk8s"))
     assert stall is not None
     assert stall.advice.endswith(": snap restart microk8s.daemon-k8s-dqlite && snap restart microk8s.daemon-kubelite")
 

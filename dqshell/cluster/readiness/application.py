@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from ...applications.facts import Listed
 from ...driver import Listener
 from ...errors import Cancelled, Error, TimedOut
-from ...products.facts import Listed
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import listed

@@ -22,9 +22,9 @@ from .quorum import DRAINED_WEIGHT, Member, majority
 from .this_machine import configured_address, is_on_this_machine
 
 if TYPE_CHECKING:
+    from ...applications import Product
+    from ...applications.facts import MemberState
     from ...data_directory.configuration import StoredMember
-    from ...products import Product
-    from ...products.facts import MemberState
     from .drain_marker import DrainMarker
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ...applications import Product
+from ...applications.facts import Heartbeat, Listed
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
-from ...products import Product
-from ...products.facts import Heartbeat, Listed
 from ...wording import counted, listed, plural
 from .health import SOON, about_expiry
 from .node import View

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any
 
-from ... import products
+from ... import applications
+from ...applications import Product
+from ...applications.facts import Listed, Tables
 from ...data_directory.files import Folder
 from ...driver import Connection, Network
 from ...driver.routing.databases import exists
 from ...errors import DatabaseError, Interrupted
-from ...products import Product
-from ...products.facts import Listed, Tables
 from ...sqltext.quoting import text_literal
 from ...wire.messages import Open, QuerySql
 from .node import Node, View
@@ -53,7 +53,7 @@ def tables_of(rows: Sequence[Sequence[Any]]) -> Tables:
 
 
 def _known_tables_sql() -> str:
-    return tables_sql({table for product in products.ALL for table in product.member_tables})
+    return tables_sql({table for product in applications.ALL for table in product.member_tables})
 
 
 def open_for_reading(connection: Connection, database: str) -> None:
@@ -65,7 +65,7 @@ def open_for_reading(connection: Connection, database: str) -> None:
 def read(connection: Connection, database: str, assumed: Product | None) -> Membership:
     """Recognise the product of the open database. Takes one more round trip at most. Raises DatabaseError."""
     tables = tables_of(connection.query(_known_tables_sql()).fetchall())
-    product = products.by_tables(tables, assumed)
+    product = applications.by_tables(tables, assumed)
     if product is None:
         whose = f"{assumed.title}, as dqshell knows them" if assumed else "any application that dqshell knows"
         return Membership(None, tables, unchecked=f"{database} does not have the tables of {whose}")

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 from ...driver import Limits, Listener, Network
 
 if TYPE_CHECKING:
+    from ...applications.facts import Listed
     from ...driver import Session
-    from ...products.facts import Listed
     from ...system.deadline import Deadline
 
 

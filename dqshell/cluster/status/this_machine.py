@@ -10,14 +10,14 @@ from ...driver.transport.dial import split_address
 from ...errors import ConfigurationError
 
 if TYPE_CHECKING:
-    from ...products import Product
+    from ...applications import Product
 
 
 def configured_address(product: Product | None) -> str:
     """The address that the product's files on this machine give its node; "" if they do not tell, or were not used."""
     if product is None or not product.home:
         return ""
-    from ...products.own_node import address_here  # only the clusters of products need it
+    from ...applications.own_node import address_here  # only the clusters of products need it
 
     return address_here(product)
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import click
 
-from ... import products
+from ... import applications
 from ...driver import Session
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError, Refused
 from ...render.renderer import Renderer
@@ -39,7 +39,7 @@ def models(call: Call, *, query: str | None) -> Result | ExitCode:
     chosen = call.target.network.product
     product = keeper(chosen, [call.database or ""])
     if product is None:
-        keepers = [known for known in products.ALL if known.model_tables]
+        keepers = [known for known in applications.ALL if known.model_tables]
         names = " or ".join(f"-C {known.name}" for known in keepers)
         databases = " or ".join(known.database for known in keepers)
         advice = f"Use {names}, or the database {databases}."

@@ -151,7 +151,7 @@ class Call:
         Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,
         or if we may not read the files.
         """
-        from ...products import survey
+        from ...applications import survey
 
         here, denied = survey(self.environment.variables)
         known: dict[str, str] = {}  # a description for each name
@@ -263,7 +263,7 @@ class Call:
 
     def data_directories(self) -> list[str]:
         """Those of the product on this machine that -C names."""
-        from ...products import data_directories
+        from ...applications import data_directories
 
         return data_directories(self.environment.variables, self.product)
 

@@ -82,7 +82,7 @@ def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]
 
 
 def _is_profile(name: str | None) -> bool:
-    from ...products import PROFILES  # most advice does without them
+    from ...applications import PROFILES  # most advice does without them
 
     return any(profile.name == name for profile in PROFILES)
 

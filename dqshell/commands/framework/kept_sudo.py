@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Mapping
 
-from ... import products
+from ... import applications
 from ...config import settings
 from ...config.schema import CLUSTER
 from ...system.shell_command import Sudo
@@ -25,7 +25,7 @@ _CHOOSING = (
     settings.CONFIG,
     settings.NAME,
     *(key.variable for key in CLUSTER.values() if key.variable),
-    *(product.variable for product in products.ALL if product.variable),
+    *(product.variable for product in applications.ALL if product.variable),
     "DQSHELL_ROOT",
     "DQSHELL_LIBDQLITE",
     "XDG_CONFIG_HOME",
@@ -48,7 +48,7 @@ def typed_sudo(variables: Mapping[str, str]) -> Sudo | None:
         kept["HOME"] = variables["HOME"]
     secrets = [f"--preserve-env={name}" for name, value in kept.items() if not can_be_shown(value)]
     assignments = [f"{name}={value}" for name, value in kept.items() if can_be_shown(value)]
-    of_products = [f"{one.variable}={kept[one.variable]}" for one in products.ALL if one.variable in kept]
+    of_products = [f"{one.variable}={kept[one.variable]}" for one in applications.ALL if one.variable in kept]
     return Sudo(as_user, for_tools=("sudo", *of_products), dqshell=(*as_user, *secrets, *assignments, *_this_program()))
 
 

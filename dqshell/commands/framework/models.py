@@ -6,13 +6,13 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ... import products
+from ... import applications
+from ...applications import Product
 from ...cluster.status.product_members import tables_of, tables_sql
 from ...cluster.status.target import Target
 from ...driver import Session
 from ...errors import InterfaceError
 from ...output.console import Console
-from ...products import Product
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -35,7 +35,7 @@ def keeper(product: Product | None, databases: Sequence[str] = ()) -> Product | 
     if product:
         candidates = [product]
     else:
-        candidates = [known for known in products.ALL if known.database in databases]
+        candidates = [known for known in applications.ALL if known.database in databases]
     return next((candidate for candidate in candidates if candidate.model_tables), None)
 
 
@@ -56,9 +56,9 @@ def of_cluster(product: Product, target: Target, console: Console) -> list[Model
 
 def keeper_of(name: str, cluster: str | None, directory: str | None) -> Product | None:
     """The product of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
-    product = products.by_name(cluster)
+    product = applications.by_name(cluster)
     if product is None and directory:
-        product = products.by_path(products.PLAIN, directory)
+        product = applications.by_path(applications.PLAIN, directory)
     if product is not None and product.model_tables and _may_be_model(name, product):
         return product
     return None

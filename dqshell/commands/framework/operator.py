@@ -31,8 +31,8 @@ from ...output.console import Console
 from .result import Result, Row
 
 if TYPE_CHECKING:
+    from ...applications import Product
     from ...cluster.status.product_members import Membership
-    from ...products import Product
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"

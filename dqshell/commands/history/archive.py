@@ -12,6 +12,7 @@ from typing import NoReturn
 
 import click
 
+from ...applications import PLAIN, by_name
 from ...archive.accepted_gaps import accept, lacking
 from ...archive.checking import Problems, check_archive
 from ...archive.copying import ArchiveRun, copy_new
@@ -23,7 +24,6 @@ from ...config.schema import number
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...history.reach import shown_time
 from ...output.console import Console
-from ...products import PLAIN, by_name
 from ...recovery.data_places import find_data
 from ...recovery.packed import PackedFolder, is_packed
 from ...recovery.saved_member import UnusableMember, lacking_files, read_member

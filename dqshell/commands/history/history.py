@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from ...applications import Product, by_name
 from ...config.schema import number
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...history.changes import UNKNOWN, UNREADABLE
@@ -21,7 +22,6 @@ from ...history.reach import reach_of
 from ...history.selection import HiddenEntries, Selection, product_of, tables_at_end
 from ...history.times import MINUTES_OR_MONTHS
 from ...output.console import Console
-from ...products import Product, by_name
 from ...recovery.data_places import find_data
 from ...recovery.packed import PackedFolder
 from ...render.json_text import json_of

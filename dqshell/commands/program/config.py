@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from ... import products
+from ... import applications
 from ...config import settings
 from ...config.profiles import Absent, Denied
 from ...config.schema import CLUSTER, SHELL, Key, Setting
@@ -100,7 +100,7 @@ def profiles(call: Call) -> Result:
       sudo dqshell profiles
     """
     rows = []
-    for profile in products.PROFILES:
+    for profile in applications.PROFILES:
         state, reason = "found", None
         values = dict(profile.static)
         try:

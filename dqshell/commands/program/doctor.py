@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import click
 
-from ... import products
+from ... import applications
 from ...cluster.status.health import GREEN, Health
 from ...cluster.status.lookup import look_at_all
 from ...config import settings
@@ -168,7 +168,7 @@ def _check_configuration(call: Call) -> Finding:
 
 def _check_profiles(call: Call) -> Finding:
     """The products whose clusters are on this machine."""
-    here, denied = products.survey(call.environment.variables)
+    here, denied = applications.survey(call.environment.variables)
     names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
     if denied:
         return Finding(WARNING, ", ".join(names), "Try sudo; 'dqshell profiles' names the files.")

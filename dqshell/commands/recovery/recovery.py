@@ -9,11 +9,11 @@ from typing import Any
 
 import click
 
+from ...applications import PLAIN
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
-from ...products import PLAIN
 from ...recovery import recover_directory
 from ...recovery.data_owner import product_of
 from ...recovery.data_places import DataPlace, find_data

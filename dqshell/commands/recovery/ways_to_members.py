@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
+from ...applications import PLAIN, Product
 from ...config import settings
 from ...config.profiles import Absent, Denied
 from ...config.schema import CLUSTER, Setting
@@ -13,7 +14,6 @@ from ...config.settings import ChosenSettings
 from ...driver import Network
 from ...driver.routing.from_settings import credentials, network_of, select
 from ...errors import ConfigurationError, Refused
-from ...products import PLAIN, Product
 
 
 def ways_to_members(

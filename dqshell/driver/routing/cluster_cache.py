@@ -104,7 +104,7 @@ class Databases:
         """
         if name in self._names_seen(members):
             return True
-        from ...products import DATABASES
+        from ...applications import DATABASES
 
         return name in DATABASES
 

@@ -17,8 +17,8 @@ from ..transport.dial import check_address
 from .network import Network
 
 if TYPE_CHECKING:
+    from ...applications import Product
     from ...config.merged import Configuration
-    from ...products import Product
 
 
 def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
@@ -54,7 +54,7 @@ def select(options: Mapping[str, object], variables: Mapping[str, str], file: Co
     """The settings for the cluster that the options choose, which may be a product's. Raises ConfigurationError."""
     if settings.named(options, variables) is None:
         return settings.cluster(options, variables, file)
-    from ...products import PROFILES
+    from ...applications import PROFILES
 
     return settings.cluster(options, variables, file, PROFILES)
 
@@ -64,11 +64,11 @@ def product_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Product 
     transport = chosen.text("transport") or "tcp"
     if chosen.name is None and transport in ("tcp", "tls"):
         return None
-    from ... import products
+    from ... import applications
 
-    product = products.by_name(chosen.name)
+    product = applications.by_name(chosen.name)
     if product is None:
-        return products.by_transport(transport)
+        return applications.by_transport(transport)
     if chosen.origin("servers").startswith("profile "):
         return product.here(variables)
     return product

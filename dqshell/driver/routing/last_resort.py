@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ...products import PROFILES, by_name
+from ...applications import PROFILES, by_name
 from ...system.shell_command import GIVEN, shell_command
 from ...wording import listed
 

@@ -14,7 +14,7 @@ from .cluster_cache import Remembered
 from .lost_locks import LostLocks
 
 if TYPE_CHECKING:
-    from ...products import Product
+    from ...applications import Product
 
 __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 

@@ -41,7 +41,7 @@ def dialer(
 
     upgrade = None
     if transport != "tls":
-        from ...products import UPGRADES
+        from ...applications import UPGRADES
 
         upgrade = UPGRADES[transport]
     secured: Dial = Client(tls, passphrase, newest_only=upgrade is not None and upgrade.tls_1_3, via=via).dial

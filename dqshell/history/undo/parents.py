@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from ...applications import Product
 from ...driver import Value
-from ...products import Product
 from ..changes import Fields
 from ..clock import time_of
 from .current_schema import CurrentTable, Present, Reference

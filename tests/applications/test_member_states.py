@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.cluster.leadership.quorum_check import in_turn
 from dqshell.cluster.maintenance import reboot_gate
 from dqshell.cluster.membership.administrator import Administrator
@@ -20,8 +20,8 @@ from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network
 from dqshell.driver.routing.databases import exists
 from dqshell.errors import Refused
+from tests.applications.test_health import Tables
 from tests.facts import Facts
-from tests.products.test_health import Tables
 
 AGO = "strftime('%Y-%m-%d %H:%M:%f000000+00:00', 'now', '-{} seconds')"
 
@@ -29,7 +29,7 @@ AGO = "strftime('%Y-%m-%d %H:%M:%f000000+00:00', 'now', '-{} seconds')"
 @pytest.fixture
 def lxd(cluster, database, monkeypatch):
     """The tables of an LXD with the members m1 to m3, which are online, and all in the default failure domain."""
-    monkeypatch.setattr(type(products.by_name("lxd")), "database", database)  # the cluster is shared
+    monkeypatch.setattr(type(applications.by_name("lxd")), "database", database)  # the cluster is shared
     tables = Tables(cluster, database)
     tables.run(
         "CREATE TABLE nodes (id INTEGER PRIMARY KEY, name, address, schema DEFAULT 60, api_extensions DEFAULT 300, "
@@ -46,7 +46,7 @@ def lxd(cluster, database, monkeypatch):
 
 def observer_for_lxd(addresses):
     network = Network()
-    network.product = products.by_name("lxd")
+    network.product = applications.by_name("lxd")
     return Observer(Target(addresses, network), Listener())
 
 
@@ -80,7 +80,7 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
 def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, objection):
     def ask_for_the_first():
         network = Network()
-        network.product = products.by_name("lxd")
+        network.product = applications.by_name("lxd")
         admin = Administrator(Target(lxd.addresses, network), Listener(), Policy())
         _, members = admin.members()
         reboot_gate.check_the_others(admin, members[0])
@@ -94,7 +94,7 @@ def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, obje
 
 def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lxd, monkeypatch):
     network = Network()
-    network.product = products.by_name("lxd")
+    network.product = applications.by_name("lxd")
     admin = Administrator(Target(lxd.addresses, network, wait=1.0), Listener(), Policy())
     _, [node, *_] = admin.members()
     admin.weigh(node, DRAINED_WEIGHT)
@@ -133,7 +133,7 @@ def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_w
 
 def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
     network = Network()
-    network.product = products.by_name("lxd")
+    network.product = applications.by_name("lxd")
     with reusing_connections(Target(lxd.addresses, network)) as target:
         view = Observer(target, Listener()).look_with_leader()
         assert [len(product_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
@@ -141,7 +141,7 @@ def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
 
 def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
     missing = f"no-{database}"
-    monkeypatch.setattr(type(products.by_name("lxd")), "database", missing)
+    monkeypatch.setattr(type(applications.by_name("lxd")), "database", missing)
     view = observer_for_lxd(cluster.addresses).look_with_leader()
     assert [node.product_state for node in view.nodes] == [None] * 3
     assert not exists(missing, view.leader.address, view.leader.members, Network())
@@ -165,7 +165,7 @@ def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
 def test_heartbeats_that_stay_away_after_a_restore_are_only_a_warning(lxd, monkeypatch):
     monkeypatch.setattr(application, "ROUNDS", 0.0)
     network = Network()
-    network.product = products.by_name("lxd")
+    network.product = applications.by_name("lxd")
     target, listener = Target(lxd.addresses, network, wait=1.0), Mock(Listener)
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)} WHERE name = 'm2'")
     application.wait_after_restore("another", target, listener)
@@ -188,7 +188,7 @@ def test_a_leader_that_stamps_its_own_row_needs_no_restart(lxd):
 
 
 def test_a_leader_whose_clock_is_behind_is_found_although_its_heartbeats_look_fresh_there(lxd, monkeypatch):
-    monkeypatch.setattr("dqshell.products.lxd.time", lambda: time.time() + 300)
+    monkeypatch.setattr("dqshell.applications.lxd.time", lambda: time.time() + 300)
     assert lxd.health()["problems"] == [Facts("offline", "the leader", "5 minutes behind that of this machine")]
 
 

@@ -6,10 +6,10 @@ from contextlib import closing
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
+from dqshell.applications.facts import Listed, Recovered
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver.routing import from_settings
-from dqshell.products.facts import Listed, Recovered
 from tests.config.machines import cluster_yaml, lxd, write
 from tests.conftest import ROOT
 from tests.facts import Facts
@@ -30,12 +30,12 @@ from tests.facts import Facts
     ],
 )
 def test_a_product_is_recognised_by_its_tables(tables, assumed, expected):
-    found = products.by_tables(tables.split(), products.by_name(assumed))
+    found = applications.by_tables(tables.split(), applications.by_name(assumed))
     assert (found and found.title) == expected
 
 
 def test_only_the_heartbeat_is_noise():
-    product = products.by_name("lxd")
+    product = applications.by_name("lxd")
     assert product.is_noise("nodes", ["heartbeat"])
     assert not product.is_noise("nodes", ["heartbeat", "address"])
     assert not product.is_noise("nodes", [])
@@ -59,12 +59,12 @@ def test_only_the_heartbeat_is_noise():
     ],
 )
 def test_secrets_are_known(name, table, column, row, is_secret):
-    assert products.by_name(name).is_secret(table, column, row) == is_secret
+    assert applications.by_name(name).is_secret(table, column, row) == is_secret
 
 
 def test_role_3_means_the_opposite_in_lxd_and_incus():
     members = [Listed(f"m{n}", f"m{n}.invalid:1", roles=frozenset([3] if n < 4 else [])) for n in range(1, 6)]
-    of_lxd, of_incus = products.by_name("lxd"), products.by_name("incus")
+    of_lxd, of_incus = applications.by_name("lxd"), applications.by_name("incus")
     assert "control-plane" in of_lxd.demotes(members, ["m5.invalid:1"])
     assert not of_lxd.demotes(members, ["m1.invalid:1"])
     assert "database-client" in of_incus.demotes(members[:1], ["m1.invalid:1"])
@@ -72,7 +72,7 @@ def test_role_3_means_the_opposite_in_lxd_and_incus():
 
 
 def test_microk8s_removes_a_node_by_its_bare_address():
-    command = products.by_name("microk8s").remove_command("", "[2001:db8::3]:19001", is_lost=True)
+    command = applications.by_name("microk8s").remove_command("", "[2001:db8::3]:19001", is_lost=True)
     assert command == "microk8s remove-node 2001:db8::3 --force"
 
 
@@ -82,7 +82,9 @@ def test_microk8s_removes_a_node_by_its_bare_address():
 def test_the_recovery_of_k8sd_has_the_options_of_its_release(version, has_options, tmp_path):
     if version:
         write(tmp_path, "/snap/k8s/current/meta/snap.yaml", f"name: k8s\nversion: {version}\n")
-    command = products.by_name("k8sd").recover_command(f"{tmp_path}/var/snap/k8s/common/var/lib/k8sd/state/database")
+    command = applications.by_name("k8sd").recover_command(
+        f"{tmp_path}/var/snap/k8s/common/var/lib/k8sd/state/database"
+    )
     assert ("--skip-k8s-dqlite" in command, "--k8s-dqlite-state-dir=" in command) == (has_options, has_options)
 
 
@@ -90,7 +92,7 @@ def test_the_recovery_of_k8sd_has_the_options_of_its_release(version, has_option
 def test_the_snap_of_juju_is_found(address, transport, tmp_path):
     write(tmp_path, "/var/snap/jujud/current/dqlite/cluster.yaml", cluster_yaml([address]))
     write(tmp_path, "/var/snap/jujud/current/runtime.conf", "controller-cert: ours\ncontroller-private-key: secret\n")
-    found = products.by_name("juju").find({"DQSHELL_ROOT": str(tmp_path)})
+    found = applications.by_name("juju").find({"DQSHELL_ROOT": str(tmp_path)})
     assert found["transport"] == transport
     if transport == "tls":
         with open(found["cert"]) as cert, open(found["key"]) as key:
@@ -106,11 +108,11 @@ def test_the_library_knows_the_names_of_products(tmp_path, monkeypatch):
 
 def test_no_code_outside_the_package_names_a_product():
     """But for the names of transports, which are settings."""
-    names = re.compile(rf"""["']({"|".join(product.name for product in products.ALL)}|raft_nodes)["']""")
+    names = re.compile(rf"""["']({"|".join(product.name for product in applications.ALL)}|raft_nodes)["']""")
     files = [
         path
         for path in (ROOT / "dqshell").rglob("*.py")
-        if not {"products", "kube", "kubernetes"} & {path.parent.name, path.stem}
+        if not {"applications", "kube", "kubernetes"} & {path.parent.name, path.stem}
     ]
     lines = [line for path in files for line in path.read_text("utf-8").splitlines() if names.search(line)]
     assert [line for line in lines if "TRANSPORTS" not in line and "dialer(" not in line] == []
@@ -124,7 +126,7 @@ def test_no_code_outside_the_package_names_a_product():
     ],
 )
 def test_applications_with_their_own_commands_for_members(name, add, remove):
-    product = products.by_name(name)
+    product = applications.by_name(name)
     assert (product.add_command(), product.remove_command("m1", "m1.invalid:1", is_lost=True)) == (add, remove)
 
 
@@ -133,14 +135,14 @@ def test_lxd_stops_waiting_for_a_lost_member_after_the_advised_statement():
     with closing(sqlite3.connect(":memory:")) as database:
         database.execute("CREATE TABLE nodes (id, schema, api_extensions)")
         database.execute("INSERT INTO nodes VALUES (1, 70, 300), (2, 73, 390), (3, 70, 300)")
-        database.execute(products.by_name("lxd").upgrade_sql({}, lost, newest))
+        database.execute(applications.by_name("lxd").upgrade_sql({}, lost, newest))
         assert database.execute("SELECT * FROM nodes").fetchall() == [(1, 73, 390), (2, 73, 390), (3, 70, 300)]
 
 
 def test_a_recovery_of_microcluster_lists_each_file_that_needs_a_new_address(tmp_path):
     first, second = StoredMember(1, "new1.invalid:1", 0), StoredMember(2, "new2.invalid:1", 0)
     recovery = Recovered(str(tmp_path / "database"), [first, second], [], [first, second], {1: "m1", 2: "m2"})
-    product = products.by_name("microovn")
+    product = applications.by_name("microovn")
     assert list(product.steps_before_start(recovery, is_corrected=False)) == [
         Facts(f"address: {first.address}", "daemon.yaml", "m1"),
         Facts(f"address: {first.address}", "truststore/m1.yaml"),

@@ -8,12 +8,12 @@ import subprocess
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
+from dqshell.applications.facts import Listed
 from dqshell.cluster.status.node import Node, View
 from dqshell.cluster.status.product_health import judge
 from dqshell.cluster.status.product_members import Membership
 from dqshell.driver import VOTER, Connection, Session
-from dqshell.products.facts import Listed
 from tests.certificates import make
 from tests.cli.program import within
 from tests.cli.test_metrics import samples
@@ -170,7 +170,7 @@ def test_the_truststore_is_held_against_the_table(tmp_path):
     for node in nodes:
         node.role = VOTER
     members = [Listed(f"m{node.id}", node.address, version={"schema": 1}) for node in nodes]
-    product = products.by_name("microovn").here({"DQSHELL_ROOT": str(tmp_path)})
+    product = applications.by_name("microovn").here({"DQSHELL_ROOT": str(tmp_path)})
     lacks, extra = judge(View(nodes), Membership(product, members=members)).problems
     assert lacks.startswith("truststore on this machine lacks the member m2")
     assert re.match("truststore on this machine lists old .*snap restart microovn$", extra)

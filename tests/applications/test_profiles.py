@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell import products
+from dqshell import applications
 from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.config.profiles import Absent, Denied
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def find(name: str, root: Path, **variables: str) -> dict[str, Setting]:
-    profile = next(profile for profile in products.PROFILES if profile.name == name)
+    profile = next(profile for profile in applications.PROFILES if profile.name == name)
     return profile.find({"DQSHELL_ROOT": str(root), **variables})
 
 
@@ -151,7 +151,7 @@ def test_an_agent_that_is_no_controller_is_not_found(conf: str, tmp_path: Path) 
         find("juju", tmp_path)
 
 
-@pytest.mark.parametrize("profile", products.ALL, ids=lambda profile: profile.name)
+@pytest.mark.parametrize("profile", applications.ALL, ids=lambda profile: profile.name)
 def test_on_a_bare_machine_nothing_is_found_and_the_places_are_named(profile: object, tmp_path: Path) -> None:
     name = profile.name  # type: ignore[attr-defined]
     with pytest.raises(Absent, match=f"^no {tmp_path}/var/"):
