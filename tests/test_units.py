@@ -49,7 +49,7 @@ def succeeds(lines: list[list[str]], variables: dict[str, str]) -> bool:
     return all(subprocess.run(words, env=variables, check=False).returncode == 0 for words in lines)
 
 
-def test_the_archive_service_finds_a_product_and_writes_metrics(tmp_path: Path) -> None:
+def test_the_archive_service_finds_an_application_and_writes_metrics(tmp_path: Path) -> None:
     node = RecordedNode(tmp_path)
     node.run("INSERT INTO books(title) VALUES ('Solaris')")
     node.save()

@@ -1,7 +1,7 @@
-"""Know the products that keep their data in dqlite: their files, their tables, and their own commands.
+"""Know the applications that keep their data in dqlite: their files, their tables, and their own commands.
 
-`product` has the class, and each other module one family. Nothing outside this package asks for a product's name: it
-finds the product with a function below, and asks that. Nothing here talks to a node.
+`application` has the class, and each other module one family. Nothing outside this package asks for an application's
+name: it finds the application with a function below, and asks that. Nothing here talks to a node.
 """
 
 from __future__ import annotations
@@ -12,67 +12,71 @@ from collections.abc import Collection, Mapping
 from ..config.profiles import SANDBOX, Absent, Denied, Profile
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError, Error
+from .application import PLAIN, Application
 from .juju import JUJU
 from .kubernetes import K8S, MICROK8S
 from .lxd import INCUS, LXD
 from .microcluster import K8SD, MICROCEPH, MICROCLOUD, MICROCLUSTER, MICROOVN
-from .product import PLAIN, Product
 
-__all__ = ["ALL", "PLAIN", "PROFILES", "Product"]
+__all__ = ["ALL", "PLAIN", "PROFILES", "Application"]
 
-ALL: tuple[Product, ...] = (MICROK8S, K8S, K8SD, LXD, INCUS, JUJU, MICROCLOUD, MICROOVN, MICROCEPH)
-"""The products that -C names."""
+ALL: tuple[Application, ...] = (MICROK8S, K8S, K8SD, LXD, INCUS, JUJU, MICROCLOUD, MICROOVN, MICROCEPH)
+"""The applications that -C names."""
 
 PROFILES: tuple[Profile, ...] = (*ALL, SANDBOX)
 
 _KNOWN = (MICROCLUSTER, *ALL)  # of a family, the first stands for members that we cannot tell apart
 
-DATABASES = frozenset(product.database for product in ALL)
-UPGRADES = {product.transport: product.upgrade for product in _KNOWN if product.upgrade}
+DATABASES = frozenset(application.database for application in ALL)
+UPGRADES = {application.transport: application.upgrade for application in _KNOWN if application.upgrade}
 """How to pass an HTTPS server in front of dqlite, by transport."""
 
 
-def by_name(name: str | None) -> Product | None:
-    """The product that -C names so; None for any other name."""
-    return next((product for product in ALL if product.name == name), None)
+def by_name(name: str | None) -> Application | None:
+    """The application that -C names so; None for any other name."""
+    return next((application for application in ALL if application.name == name), None)
 
 
-def by_transport(transport: str) -> Product | None:
-    """The product whose HTTPS server a transport is for."""
-    return next((product for product in _KNOWN if product.upgrade and product.transport == transport), None)
+def by_transport(transport: str) -> Application | None:
+    """The application whose HTTPS server a transport is for."""
+    return next(
+        (application for application in _KNOWN if application.upgrade and application.transport == transport), None
+    )
 
 
-def by_tables(tables: Collection[str], assumed: Product | None = None) -> Product | None:
-    """The product that has these tables in a database. `assumed` wins if they fit it as well as any other."""
+def by_tables(tables: Collection[str], assumed: Application | None = None) -> Application | None:
+    """The application that has these tables in a database. `assumed` wins if they fit it as well as any other."""
     candidates = list(_KNOWN)
     if assumed is not None:
         candidates.insert(0, assumed)
-    best = max(candidates, key=lambda product: product.resemblance(tables))  # the first of those that fit equally
+    best = max(
+        candidates, key=lambda application: application.resemblance(tables)
+    )  # the first of those that fit equally
     return best if best.resemblance(tables) else None
 
 
-def by_files(files: Folder) -> Product:
+def by_files(files: Folder) -> Application:
     """The family that keeps a file of its own beside this data directory, or PLAIN."""
-    return next((product for product in _KNOWN if product.is_beside(files)), PLAIN)
+    return next((application for application in _KNOWN if application.is_beside(files)), PLAIN)
 
 
-def by_path(family: Product, path: str, compresses: bool = True) -> Product:
-    """The product whose name is in the path of a data directory, or else the `family` that `by_files` has found.
+def by_path(family: Application, path: str, compresses: bool = True) -> Application:
+    """The application whose name is in the path of a data directory, or else the `family` that `by_files` has found.
 
     `compresses`: False if the directory has a snapshot that is not compressed.
     """
     parts = os.path.realpath(path).split("/")
-    candidates = [product for product in ALL if product.beside == family.beside]
-    for product in candidates:
-        if product.folder in parts:
-            return product
+    candidates = [application for application in ALL if application.beside == family.beside]
+    for application in candidates:
+        if application.folder in parts:
+            return application
     if not compresses:  # this tells Incus from LXD in a copy
-        return next((product for product in candidates if not product.compresses), family)
+        return next((application for application in candidates if not application.compresses), family)
     return family
 
 
 def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Profile, Denied]]]:
-    """The products whose clusters can be reached here, and those whose files we may not read, with the reason."""
+    """The applications whose clusters can be reached here, and those whose files we may not read, with the reason."""
     here = []
     denied = []
     for profile in PROFILES:
@@ -91,7 +95,7 @@ _NAME_IT = "This command reads a node's files. Run it on the node, and name its 
 
 
 def data_directories(variables: Mapping[str, str], name: str | None) -> list[str]:
-    """The directories of dqlite's files for a product. `name`: None if not given. Raises Error."""
+    """The directories of dqlite's files for an application. `name`: None if not given. Raises Error."""
     if not name:
         names = ", ".join(profile.name for profile in PROFILES)
         raise ConfigurationError("no directory given", advice=f"{_NAME_IT} Or use -C with one of: {names}.")

@@ -1,4 +1,4 @@
-"""Describe what products tell the rest of dqshell, and what they are told."""
+"""Describe what applications tell the rest of dqshell, and what they are told."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class UpgradeRequest:
 
 @dataclass(frozen=True)
 class Service:
-    """The commands that start, stop and restart a product on one machine; "" if unknown."""
+    """The commands that start, stop and restart an application on one machine; "" if unknown."""
 
     start: str = ""
     stop: str = ""
@@ -31,16 +31,16 @@ class Service:
 
     @classmethod
     def snap(cls, name: str) -> Service:
-        """The commands for a product that is installed as this snap."""
+        """The commands for an application that is installed as this snap."""
         return cls(*(shell_command("snap", verb, name) for verb in ("start", "stop", "restart")))
 
 
 @dataclass(frozen=True)
 class Heartbeat:
-    """How long ago a member has last answered the product's heartbeat. All values are seconds."""
+    """How long ago a member has last answered the application's heartbeat. All values are seconds."""
 
     age: float  # by the leader's clock, or by that of this machine if it is later
-    threshold: float  # the age from which the product counts the member as offline
+    threshold: float  # the age from which the application counts the member as offline
     clock_offset: float = 0.0  # how far the clock of this machine is ahead of the leader's
 
 
@@ -54,7 +54,7 @@ class FailureDomain:
 
 @dataclass(frozen=True)
 class MemberState:
-    """What a product knows about a member, and dqlite does not. None stands for what its tables do not tell."""
+    """What an application knows about a member, and dqlite does not. None stands for what its tables do not tell."""
 
     is_evacuated: bool = False  # its workloads were moved away, usually because its machine is about to go down
     heartbeat: Heartbeat | None = None
@@ -62,23 +62,23 @@ class MemberState:
 
     @property
     def is_offline(self) -> bool:
-        """Whether the product counts it as offline. Its node may answer all the same."""
+        """Whether the application counts it as offline. Its node may answer all the same."""
         return self.heartbeat is not None and self.heartbeat.age >= self.heartbeat.threshold
 
 
 @dataclass(frozen=True)
 class Listed:
-    """A member in one of a product's own lists."""
+    """A member in one of an application's own lists."""
 
     name: str
     address: str
-    id: int | None = None  # dqlite's id for it, if the product goes by that
+    id: int | None = None  # dqlite's id for it, if the application goes by that
     is_pending: bool = False  # it has begun to join, and not finished
     # Numbers that grow with the schema and the API, by column; all members must have the same.
     version: Mapping[str, int] = field(default_factory=dict)
     certificate: str = ""  # its own, as PEM; "" if unknown
-    roles: frozenset[int] = frozenset()  # the numbers of the roles that the product gave it
-    row: int = 0  # its id in the product's table
+    roles: frozenset[int] = frozenset()  # the numbers of the roles that the application gave it
+    row: int = 0  # its id in the application's table
     silence: float | None = None  # seconds since it last answered a heartbeat, by the leader's clock
     state: MemberState = MemberState()  # whether it is evacuated or offline, and its failure domain
 
@@ -91,12 +91,12 @@ class TrustTable:
     fingerprint: str  # the column
     certificate: str  # the column
     member_type: int  # in the rows of members; the others are those of clients
-    was_run: bool = True  # False if we know it only from the product's source code
+    was_run: bool = True  # False if we know it only from the application's source code
 
 
 @dataclass(frozen=True)
 class Identities:
-    """Where a product's database says who its members are. Their own files must agree with that."""
+    """Where an application's database says who its members are. Their own files must agree with that."""
 
     table: str  # with the columns id, name and address, and those of `Listed.version`
     trust: tuple[TrustTable, ...]  # a release has one of these
@@ -107,16 +107,16 @@ class Identities:
 
 @dataclass(frozen=True)
 class Recovered:
-    """A recovery, as far as a product must know it."""
+    """A recovery, as far as an application must know it."""
 
     directory: str  # the data directory that is written
     kept: Sequence[StoredMember]  # the remaining members with their new addresses and roles; the first one leads
     lost: Sequence[StoredMember]  # the members that are left out
     moved: Sequence[StoredMember]  # the remaining members that have a new address
-    names: Mapping[int, str]  # the product's names for all of them, by id
+    names: Mapping[int, str]  # the application's names for all of them, by id
 
     def name(self, member: StoredMember) -> str:
-        """The product's name for a member, or a placeholder."""
+        """The application's name for a member, or a placeholder."""
         return self.names.get(member.id) or "NAME"
 
     def named(self, *members: StoredMember) -> str:

@@ -17,9 +17,9 @@ from ..config.schema import Setting
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.shell_command import shell_command
+from .application import Application, force_if, has_columns
 from .facts import Listed, Tables
 from .member_files import MemberFiles, app_files
-from .product import Product, force_if, has_columns
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
 
@@ -30,7 +30,7 @@ _PAIRS = {
 }
 
 
-class Juju(Product):
+class Juju(Application):
     """A controller of Juju, which lists its members in the table controller_node."""
 
     database = "controller"

@@ -10,14 +10,14 @@ from collections.abc import Iterator, Mapping
 from ..config.profiles import demand
 from ..config.schema import Setting
 from ..system.shell_command import shell_command, tool_command
+from .application import Application, force_if
 from .facts import Recovered, Service
 from .member_files import MemberFiles, app_files
-from .product import Product, force_if
 
 _BACKEND = "var/kubernetes/backend"
 
 
-class Kubernetes(Product):
+class Kubernetes(Application):
     """A distribution of Kubernetes that keeps its objects in the table `kine` of k8s-dqlite."""
 
     database = "k8s"

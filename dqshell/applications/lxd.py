@@ -5,8 +5,8 @@ in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the 
 dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters says, and sends
 dqlite's list to all local.db.
 
-A member reads its own role from local.db when it starts, and later learns only of changes that the product makes. It
-acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats.
+A member reads its own role from local.db when it starts, and later learns only of changes that the application makes.
+It acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
 from ..system.shell_command import shell_command, tool_command
+from .application import Application, has_columns
 from .facts import (
     FailureDomain,
     Heartbeat,
@@ -38,7 +39,6 @@ from .facts import (
     UpgradeRequest,
 )
 from .member_files import MemberFiles
-from .product import Product, has_columns
 
 if TYPE_CHECKING:
     import sqlite3
@@ -62,7 +62,7 @@ _IDENTITIES = Identities(
 )
 
 
-class _Family(Product):
+class _Family(Application):
     """What LXD and Incus, which is a fork of it, have in common."""
 
     database = "db.bin"
@@ -213,10 +213,10 @@ class _Family(Product):
         )
 
     def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
-        """Write the new members into local.db, as the product's own recovery does.
+        """Write the new members into local.db, as the application's own recovery does.
 
-        After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the product refuses
-        `cluster list`, `add` and `remove`.
+        After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the application
+        refuses `cluster list`, `add` and `remove`.
         """
         path = _local_db_of(recovery.directory)
         shutil.copy2(path, path + mark)

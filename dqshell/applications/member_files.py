@@ -1,4 +1,4 @@
-"""Describe which files make up a member of a product, apart from dqlite's log and snapshots."""
+"""Describe which files make up a member of an application, apart from dqlite's log and snapshots."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class MemberFiles:
     needed: tuple[str, ...] = ()  # patterns of those without which it does not come back
     needed_in_cluster: tuple[str, ...] = ()  # the same, but a server that is not clustered lacks them
     elsewhere: str = ""  # what is neither in these files nor in the database, in words
-    is_tested: bool = False  # a test brings the real product back from these files
+    is_tested: bool = False  # a test brings the real application back from these files
 
     def absent(self, present: Sequence[str], is_clustered: bool = True) -> list[str]:
         """The needed files that are not among these."""

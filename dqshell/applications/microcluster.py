@@ -1,4 +1,4 @@
-"""Know the products that are made with microcluster: MicroCloud, MicroOVN, MicroCeph and k8sd.
+"""Know the applications that are made with microcluster: MicroCloud, MicroOVN, MicroCeph and k8sd.
 
 Each runs go-dqlite's `app` in the folder `database` of its state directory, and lists its members twice more: in the
 table core_cluster_members, and on each machine as files in `truststore`. The truststore follows the table with each
@@ -22,10 +22,10 @@ from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
 from ..system import small_files
 from ..system.shell_command import tool_command
+from .application import Application, force_if, has_columns
 from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
 from .member_files import MemberFiles, app_files
-from .product import Product, force_if, has_columns
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
 _VERSIONS = ("schema_internal", "schema_external", "api_extensions")
@@ -33,8 +33,8 @@ _DAEMON, _TRUSTSTORE = "daemon.yaml", "truststore"
 _PATCH = "patch.global.sql"  # the daemon runs it at its start, and deletes it
 
 
-class Microcluster(Product):
-    """A product that is made with the library microcluster."""
+class Microcluster(Application):
+    """An application that is made with the library microcluster."""
 
     database = "db.bin"
     upgrade = UpgradeRequest(("/core/internal/database", "/cluster/internal/database"), checks_host=True)
@@ -106,7 +106,7 @@ class Microcluster(Product):
         )
 
     def service(self, directory: str) -> Service:
-        if not self.name:  # we do not know which product it is
+        if not self.name:  # we do not know which application it is
             return Service()
         return Service.snap(self.tool)
 
@@ -313,8 +313,8 @@ def _state_directories(snap: str) -> tuple[str]:
     return (f"/var/snap/{snap}/common/state",)
 
 
-MICROCLUSTER = Microcluster("", "the application", "PRODUCT")
-"""Stands for a product of this family if nothing tells which."""
+MICROCLUSTER = Microcluster("", "the application", "APPLICATION")
+"""Stands for an application of this family if nothing tells which."""
 
 MICROCLOUD = _MicroCloud("microcloud", "MicroCloud", "microcloud", _state_directories("microcloud"))
 MICROOVN = Microcluster("microovn", "MicroOVN", "microovn", _state_directories("microovn"))

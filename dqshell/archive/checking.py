@@ -8,14 +8,14 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from ..applications import PLAIN, Product
+from ..applications import PLAIN, Application
 from ..data_directory.damage import entries
 from ..data_directory.names import ClosedSegment
 from ..recovery.database_copies import Copies
 from ..recovery.diagnosis import UNCHECKED
 from ..recovery.inspect import read_and_check
 from ..recovery.packed import SUFFIX, PackedFolder
-from ..recovery.saved_member import product_in
+from ..recovery.saved_member import application_in
 from ..system.progress import ReportProgress
 from .accepted_gaps import accepted_among
 from .survey import part_of
@@ -29,7 +29,7 @@ class Problems:
     has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
     unchecked: list[str] = field(default_factory=list)  # what this machine could not check, which is no problem
     # What the last moment that was rebuilt tells about the application, to judge the member's files by.
-    product: Product = PLAIN
+    application: Application = PLAIN
     addresses: Sequence[str] = ()
 
 
@@ -76,7 +76,7 @@ def _check_run(
         progress(f"checking entries {base + 1} to {end}")
         with closing(Copies()) as copies:
             directory = read_and_check(files.during(base, end), copies, progress)
-            problems.product = product_in(copies)
+            problems.application = application_in(copies)
         problems.addresses = [member.address for member in directory.members]
         for note in directory.notes:
             if note.kind == UNCHECKED:

@@ -29,14 +29,14 @@ class LiveMember:
         self._directory = directory
         owner = owner_of(Folder(directory))
         self._address = owner.address
-        product = applications.by_name(named) or applications.by_path(owner.family, directory)
-        self._product = product if product.name and product.files.root_of(directory) else PLAIN
-        self._root = self._product.files.root_of(directory)
+        application = applications.by_name(named) or applications.by_path(owner.family, directory)
+        self._application = application if application.name and application.files.root_of(directory) else PLAIN
+        self._root = self._application.files.root_of(directory)
         self._secret: set[str] = set()
         self._paths: list[str] = []
-        if owner.kind == APP or self._product is not PLAIN:
-            self._secret = self._find(self._product.files.secret)
-            self._paths = sorted(self._secret | self._find(self._product.files.public))
+        if owner.kind == APP or self._application is not PLAIN:
+            self._secret = self._find(self._application.files.secret)
+            self._paths = sorted(self._secret | self._find(self._application.files.public))
 
     def _find(self, patterns: Iterable[str]) -> set[str]:
         paths = {path for pattern in patterns for path in glob(pattern, root_dir=self._root)}
@@ -64,8 +64,8 @@ class LiveMember:
             atomic.publish(private=True)
         if new.withheld and (old is None or old.withheld != new.withheld):
             return (
-                f"the archive lacks {listed(new.withheld)}, without which {new.product.title} cannot be brought back: "
-                "use --with-keys, or save these secrets elsewhere"
+                f"the archive lacks {listed(new.withheld)}, without which {new.application.title} cannot be brought "
+                "back: use --with-keys, or save these secrets elsewhere"
             )
         return ""
 
@@ -84,20 +84,20 @@ class LiveMember:
         with explained("read", self._directory):
             owner = owner_name(os.stat(self._directory))
         withheld = [path for path in self._paths if path not in files]
-        return SavedMember(self._product.name, self._address, self._root, owner, files, withheld)
+        return SavedMember(self._application.name, self._address, self._root, owner, files, withheld)
 
     def _read_file(self, name: str) -> SavedFile:
         path = os.path.join(self._root, name)
         with explained("read", path, sudo=True):
             status = os.stat(path)
-            content = _copy_database(path) if name in self._product.files.databases else small_files.read(path)
+            content = _copy_database(path) if name in self._application.files.databases else small_files.read(path)
         return SavedFile(content, status.st_mode & 0o777, owner_name(status))
 
 
 def _loss(old: SavedMember, new: SavedMember) -> str:
     """What an archive would lose, and still needs, if the new files replaced the old ones; "" if nothing."""
-    if old.application and not new.application:
-        return f"the files of {old.product.title}"
+    if old.application_name and not new.application_name:
+        return f"the files of {old.application.title}"
     if old.address and not new.address:
         return "the member's address"
     lost = [pattern for pattern in new.absent if pattern not in old.absent]

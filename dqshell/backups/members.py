@@ -38,26 +38,26 @@ class MemberCheck:
         self._session = session
         self._source = source
         self._warn = warn
-        self._product = applications.PLAIN
+        self._application = applications.PLAIN
         self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
         self._compared: list[Listed] = []
 
     def reconcile(self) -> None:
         """Make `source` read as if it had today's members, or raise Refused. Changes neither file nor database."""
-        database, known = self._session.database, self._session.network.product
+        database, known = self._session.database, self._session.network.application
         if database not in applications.DATABASES:
             return
         tables = content_of(self._session)
-        product = applications.by_tables(tables, known) or applications.by_tables(self._source.content, known)
-        if product is None or product.database != database or not product.member_tables:
+        application = applications.by_tables(tables, known) or applications.by_tables(self._source.content, known)
+        if application is None or application.database != database or not application.member_tables:
             return
-        self._product = product
+        self._application = application
         if live := self._read_live():
             self._compared = live.members
             self._compare(live)
         elif known:
             self._warn(
-                f"not checked: whether {self._source.name} has the present members of {product.title}, because "
+                f"not checked: whether {self._source.name} has the present members of {application.title}, because "
                 f"{database} does not say who they are. If it has others, they will refuse each other"
             )
 
@@ -67,19 +67,19 @@ class MemberCheck:
             return
         live = self._read_live()
         if live is None or list(map(identity, live.members)) != list(map(identity, self._compared)):
-            raise _refusal(f"the members of {self._product.title} have changed in the meantime", "Try again.")
+            raise _refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
 
     def _read_live(self) -> Roster | None:
         """Only the members that run this cluster's nodes. So a copy in a sandbox has none, and gives None."""
         session = self._session
         if session.is_missing():
             return None
-        live = read_roster(lambda sql, params: session.run(sql, params).fetchall(), self._product)
+        live = read_roster(lambda sql, params: session.run(sql, params).fetchall(), self._application)
         if live is None and UNFINISHED in content_of(session):  # an earlier restore has saved and dropped the list
             _, *saved = next(iter(session.run(f"SELECT * FROM {UNFINISHED}").fetchall()), [""])
             if saved and os.path.isfile(str(saved[0])):
                 with SqliteFile(str(saved[0]), str) as old:
-                    live = read_roster(old.query, self._product)
+                    live = read_roster(old.query, self._application)
         if live is None:
             return None
         with session.network.connect(session.node or session.addresses[0]) as leader:
@@ -94,15 +94,15 @@ class MemberCheck:
         return self._nodes.get(member.id, "").rpartition(":")[0].strip("[]") == member.address
 
     def _compare(self, live: Roster) -> None:
-        product, file = self._product, self._source.name
-        saved = read_roster(self._source.query, product)
+        application, file = self._application, self._source.name
+        saved = read_roster(self._source.query, application)
         if saved is None or not saved.members:
             raise _refusal(
-                f"{file} has no list of the members of {product.title}, which could not start with it",
-                f"Name a backup of {product.database}.{self._how_to_look()}",
+                f"{file} has no list of the members of {application.title}, which could not start with it",
+                f"Name a backup of {application.database}.{self._how_to_look()}",
             )
         self._refuse_newer(saved, live)
-        pairs = pair_up(saved, live, product)
+        pairs = pair_up(saved, live, application)
         unpaired = [member for member in saved.members if all(member is not old for old, _ in pairs)]
         joined = [member for member in live.members if all(member is not new for _, new in pairs)]
         if joined:
@@ -113,36 +113,37 @@ class MemberCheck:
                     f"the member {_named(taken)} has the name or the address that another one has in {file}",
                     self._how_to_rebuild(saved),
                 )
-        if product.identities:
-            self._keep_identities(product.identities, saved, live, pairs)
+        if application.identities:
+            self._keep_identities(application.identities, saved, live, pairs)
         else:
             self._refuse_changed(pairs)
         for member in unpaired:
             if not member.is_pending and not self._has_node(member):
-                remove = product.how_to_remove(member.name, member.address, is_lost=True)
+                remove = application.how_to_remove(member.name, member.address, is_lost=True)
                 self._warn(
-                    f"{file} has the member {_named([member])}, which is not in this cluster. {product.title} will "
+                    f"{file} has the member {_named([member])}, which is not in this cluster. {application.title} will "
                     f"list it as offline. To remove it with all its objects after the restore, {remove}"
                 )
         if _release(saved) < _release(live):
             self._warn(
-                f"{file} is from an older release of {product.title}. After the restore, restart {product.title} on "
-                "all members at the same time, so that it upgrades the database. Requests may fail until then"
+                f"{file} is from an older release of {application.title}. After the restore, restart "
+                f"{application.title} on all members at the same time, so that it upgrades the database. Requests may "
+                "fail until then"
             )
 
     def _refuse_newer(self, saved: Roster, live: Roster) -> None:
         ours, theirs = _release(live), _release(saved)
-        if self._product.identities:  # the API's version comes last, and can be put right
+        if self._application.identities:  # the API's version comes last, and can be put right
             ours, theirs = ours[:-1], theirs[:-1]
         if ours and theirs > ours:
-            title = self._product.title
+            title = self._application.title
             raise _refusal(
                 f"{self._source.name} is from a newer release of {title}, so these members could not start with it",
                 f"Upgrade {title} on all members, and run the restore again.",
             )
 
     def _keep_identities(self, identities: Identities, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> None:
-        title, file = self._product.title, self._source.name
+        title, file = self._application.title, self._source.name
         edits = {
             "names": list(member_edits.set_column(identities.table, "name", pairs)),
             "addresses": list(member_edits.set_column(identities.table, "address", pairs)),
@@ -152,7 +153,7 @@ class MemberCheck:
         if live.trust is None:
             self._warn(
                 f"not checked: whether {file} has the members' certificates, since they were not found in "
-                f"{self._product.database}. If it has others, the members will refuse each other"
+                f"{self._application.database}. If it has others, the members will refuse each other"
             )
         elif live.trust == saved.trust:
             edits["certificates"] = list(member_edits.replace_certificates(live.trust, saved, live, pairs))
@@ -177,14 +178,14 @@ class MemberCheck:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
             raise _refusal(
                 f"{self._source.name} has another name, address, id or certificate for {_named(changed)}, so the "
-                f"members of {self._product.title} may refuse each other",
+                f"members of {self._application.title} may refuse each other",
                 self._without_identities(),
             )
 
     def _lacks(self, joined: Sequence[Listed], saved: Roster, unpaired: Sequence[Listed]) -> Refused:
-        product = self._product
-        what = f"{self._source.name} does not list {_named(joined)} among the members of {product.title}"
-        if not product.identities:
+        application = self._application
+        what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
+        if not application.identities:
             return _refusal(f"{what}. Such a member may never start again", self._without_identities())
         what += ". Such a member would never start again"
         if unpaired == saved.members:
@@ -193,13 +194,13 @@ class MemberCheck:
             "Use a newer backup, or remove each such member, restore, and let it join again. To remove it, export "
             "and delete its instances, go to another member, and run:"
         )
-        advice += "".join(f"\n  {product.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
+        advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
         if gone := [member.name for member in unpaired if not member.is_pending]:
             advice += f"\nIf it has taken the place of {' or '.join(gone)}, rename it to that instead."
         return _refusal(what, advice)
 
     def _how_to_rebuild(self, saved: Roster) -> str:
-        if not self._product.identities:
+        if not self._application.identities:
             return self._without_identities()
         names = listed([member.name for member in saved.members if not member.is_pending])
         return f"If this is the right backup, rename or add members until the cluster has {names}, and try again."
@@ -207,7 +208,7 @@ class MemberCheck:
     def _without_identities(self) -> str:
         return (
             "Use a backup that was made with the present members, or recover the old cluster from an archive. "
-            f"Restoring into other members was not tested with {self._product.title}.{self._how_to_look()}"
+            f"Restoring into other members was not tested with {self._application.title}.{self._how_to_look()}"
         )
 
     def _how_to_look(self) -> str:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from ..applications import Product
+from ..applications import Application
+from ..applications.application import has_columns
 from ..applications.facts import Listed, Tables, TrustTable
-from ..applications.product import has_columns
-from ..cluster.status.product_members import tables_of, tables_sql
+from ..cluster.status.application_members import tables_of, tables_sql
 from ..driver import Value
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import Query
@@ -33,22 +33,22 @@ def identity(member: Listed) -> tuple[object, ...]:
     return member.name, member.address, member.id, member.certificate
 
 
-def read_roster(query: Query, product: Product) -> Roster | None:
+def read_roster(query: Query, application: Application) -> Roster | None:
     """None if the list of members is missing, or not as we know it. Raises what `query` raises."""
-    migrations = product.identities.migrations if product.identities else ""
-    tables = tables_of(query(tables_sql([*product.member_tables, migrations]), []))
-    sql = product.members_sql(tables)
+    migrations = application.identities.migrations if application.identities else ""
+    tables = tables_of(query(tables_sql([*application.member_tables, migrations]), []))
+    sql = application.members_sql(tables)
     if not sql:
         return None
     try:
-        roster = Roster(tables, [product.member(row) for row in query(sql, [])])
+        roster = Roster(tables, [application.member(row) for row in query(sql, [])])
     except (ValueError, TypeError, AttributeError):
         return None
-    if product.identities is None:
+    if application.identities is None:
         return roster
     if has_columns(tables, migrations, "version"):
         [(roster.schema,)] = query(f"SELECT CAST(ifnull(max(version), 0) AS INTEGER) FROM {migrations}", [])
-    for trust in product.identities.trust:
+    for trust in application.identities.trust:
         if has_columns(tables, trust.name, f"id type name {trust.fingerprint} {trust.certificate}"):
             columns = [column for column in tables[trust.name] if column != "id"]
             selected = ", ".join(f"+{quoted(column)}" for column in columns)  # servers convert by a declared type
@@ -58,10 +58,10 @@ def read_roster(query: Query, product: Product) -> Roster | None:
     return roster
 
 
-def pair_up(saved: Roster, live: Roster, product: Product) -> list[Pair]:
+def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]:
     """The members that are in both. What belonged to the first of a pair will belong to the second."""
     is_same_cluster = not saved.certificates.keys().isdisjoint(live.certificates)
-    unclustered = product.identities.unclustered if product.identities else None
+    unclustered = application.identities.unclustered if application.identities else None
     rules: list[Callable[[Listed, Listed], bool]] = [
         # This comes first, because a member may have been given the former name of another.
         lambda old, new: is_same_cluster and (old.row, old.address) == (new.row, new.address),

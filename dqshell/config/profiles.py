@@ -16,7 +16,7 @@ from .schema import Setting
 
 
 class Absent(Exception):
-    """The product is not installed, or cannot be reached in this form. The message gives the reason."""
+    """The application is not installed, or cannot be reached in this form. The message gives the reason."""
 
     def __init__(self, reason: str, advice: str = "") -> None:
         super().__init__(reason)
@@ -24,11 +24,11 @@ class Absent(Exception):
 
 
 class Denied(Exception):
-    """We may not read the product's files. The message names the first one."""
+    """We may not read the application's files. The message names the first one."""
 
 
 class Profile(Protocol):
-    """A way to find the cluster of one product on this machine, which is chosen with -C NAME."""
+    """A way to find the cluster of one application on this machine, which is chosen with -C NAME."""
 
     @property
     def name(self) -> str: ...
@@ -38,7 +38,7 @@ class Profile(Protocol):
 
     @property
     def directories(self) -> tuple[str, ...]:
-        """The directories in which it looks for the product."""
+        """The directories in which it looks for the application."""
 
     @property
     def static(self) -> dict[str, Setting]:
@@ -83,7 +83,7 @@ SANDBOX: Profile = _Sandbox()
 
 
 def root(variables: Mapping[str, str]) -> str:
-    """The directory before all paths of products; "" for the real file system."""
+    """The directory before all paths of applications; "" for the real file system."""
     return variables.get("DQSHELL_ROOT", "").rstrip("/")
 
 

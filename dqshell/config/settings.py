@@ -261,7 +261,7 @@ def _add_named(
     configuration: Configuration | None,
     profiles: Sequence[Profile],
 ) -> None:
-    """Add the settings with this name in the files, and those of the product with this name."""
+    """Add the settings with this name in the files, and those of the application with this name."""
     clusters: list[str] = []
     unreadable = None
     if configuration is not None:
@@ -283,7 +283,7 @@ def _add_named(
 
 
 def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: bool) -> dict[str, Setting]:
-    """The settings of a product. If the user has given servers, its cluster need not be on this machine."""
+    """The settings of an application. If the user has given servers, its cluster need not be on this machine."""
     from .profiles import Absent, Denied
 
     try:

@@ -10,7 +10,7 @@ from itertools import groupby
 from operator import attrgetter
 from time import strftime
 
-from ..applications import Product
+from ..applications import Application
 from ..render.values import blob_literal, cell_width, real_text, sanitize
 from ..sqltext.quoting import text_literal
 from ..system.interrupts import look
@@ -25,12 +25,12 @@ _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
 
 
-def masked(change: Change, product: Product) -> Change:
-    """Replace the secrets of a product in a change by masks, which still show whether a secret has changed."""
+def masked(change: Change, application: Application) -> Change:
+    """Replace the secrets of an application in a change by masks, which still show whether a secret has changed."""
     if change.change == SCHEMA:
         return change
     before, after = change.before or {}, change.after or {}
-    secret_columns = _secret_columns(change.table, [before, after], product)
+    secret_columns = _secret_columns(change.table, [before, after], application)
     if not secret_columns:
         return change
     old_masks = dict.fromkeys(secret_columns, _MASK)
@@ -46,9 +46,9 @@ def masked(change: Change, product: Product) -> Change:
     return replace(change, key=key, before=masked_before, after=masked_after)
 
 
-def _secret_columns(table: str, rows: Sequence[Fields], product: Product) -> set[str]:
+def _secret_columns(table: str, rows: Sequence[Fields], application: Application) -> set[str]:
     """The columns that hold a secret in one of these rows. An empty value is none."""
-    names = {name for row in rows for name in row if product.is_secret(table, name, row)}
+    names = {name for row in rows for name in row if application.is_secret(table, name, row)}
     return {name for name in names if any(row.get(name) not in (None, "", b"") for row in rows)}
 
 

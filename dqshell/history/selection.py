@@ -42,7 +42,7 @@ class HiddenEntries:
     noise: list[int] = field(default_factory=list)  # have heartbeats, which only say that a member is alive
     unknown: list[int] = field(default_factory=list)  # may have changed what was asked for, but the log does not tell
     near: list[int] = field(default_factory=list)  # are outside the span, but only by an estimated time
-    product: str = ""  # the title of the product whose heartbeats these are
+    application: str = ""  # the title of the application whose heartbeats these are
     has_table: bool = False  # whether the table that was asked for was seen
 
     def forget_before(self, first: int) -> None:
@@ -63,7 +63,7 @@ class Selection:
     grep: str | None = None  # a text in the key or in a value, in any letter case
     kinds: Sequence[str] = ()  # the kinds of changes; all if there are none
     without: Sequence[str] = ()  # tables to leave out
-    hides_noise: bool = False  # whether to leave out the heartbeats of a product
+    hides_noise: bool = False  # whether to leave out the heartbeats of an application
     progress: ReportEntry | None = None
 
     @contextmanager
@@ -141,7 +141,7 @@ class Selection:
 
     def _may_hide(self, step: HistoryEntry) -> bool:
         """Whether the database of this step has commit tokens or heartbeats, which are left out."""
-        return SESSIONS in step.tables or (self.hides_noise and product_of(step.tables) is not None)
+        return SESSIONS in step.tables or (self.hides_noise and application_of(step.tables) is not None)
 
     def _transactions(self, log: Log, first: int, last: int) -> list[int]:
         """The entries in this range that write to the selected database."""
@@ -207,11 +207,11 @@ class Selection:
             changes = [change for change in changes if fold(change.table) not in map(fold, self.without)]
         if self._seeks_rows or self.table is not None:
             changes = self._search(changes, index, hidden)
-        if self.hides_noise and (product := product_of(step.tables)):
-            shown = [change for change in changes if not _is_noise(product, change)]
+        if self.hides_noise and (application := application_of(step.tables)):
+            shown = [change for change in changes if not _is_noise(application, change)]
             if len(shown) < len(changes):
                 hidden.noise.append(index)
-                hidden.product = product.title
+                hidden.application = application.title
             return shown
         return changes
 
@@ -271,8 +271,8 @@ def _writes_only_first_page(frames: Frames | None) -> bool:
 
 
 @lru_cache(maxsize=64)
-def product_of(tables: frozenset[str]) -> applications.Product | None:
-    """The product whose database has these tables."""
+def application_of(tables: frozenset[str]) -> applications.Application | None:
+    """The application whose database has these tables."""
     return applications.by_tables(tables)
 
 
@@ -287,18 +287,22 @@ def tables_at_end(log: Log, database: str | None) -> list[frozenset[str]]:
 
 
 def is_noise(step: HistoryEntry) -> bool:
-    """Whether a transaction only says that a member of a product is alive."""
-    product = product_of(step.tables)
-    return product is not None and bool(step.changes) and all(_is_noise(product, change) for change in step.changes)
+    """Whether a transaction only says that a member of an application is alive."""
+    application = application_of(step.tables)
+    return (
+        application is not None
+        and bool(step.changes)
+        and all(_is_noise(application, change) for change in step.changes)
+    )
 
 
-def _is_noise(product: applications.Product, change: Change) -> bool:
+def _is_noise(application: applications.Application, change: Change) -> bool:
     if change.change not in (INSERT, UPDATE, DELETE):
         return False
     before, after = change.before, change.after
     if before and after:
-        return product.is_noise(change.table, changed_columns(before, after))
-    return product.is_noise(change.table, list(before or after or ()))
+        return application.is_noise(change.table, changed_columns(before, after))
+    return application.is_noise(change.table, list(before or after or ()))
 
 
 def _contains(change: Change, text: str) -> bool:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from time import time
 
-from ..applications import Product
-from ..cluster.status.product_health import ProductFindings
+from ..applications import Application
+from ..cluster.status.application_health import ApplicationFindings
 from ..system.shell_command import shell_command
 from ..wording import counted
 from .compaction import compaction_of
@@ -13,9 +13,9 @@ from .ending_claims import ending_claims, rescues
 from .stall import NO_MANAGER, Query, pulse_of, stall_of
 
 
-def health_findings(query: Query, product: Product | None) -> ProductFindings:
+def health_findings(query: Query, application: Application | None) -> ApplicationFindings:
     """Takes a few short queries if all is well. Raises Error."""
-    found = ProductFindings()
+    found = ApplicationFindings()
     claims = ending_claims(query)
     for rescue in rescues(claims.found.values()):
         findings = found.problems if rescue.loses_data else found.warnings
@@ -25,7 +25,7 @@ def health_findings(query: Query, product: Product | None) -> ProductFindings:
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
     pulse = pulse_of(query)
     if pulse.time is not None:
-        if stall := stall_of(query, product):
+        if stall := stall_of(query, application):
             found.problems.append(f"{stall.what} {stall.advice}")
         # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.
         if silence := pulse.silence(time()):

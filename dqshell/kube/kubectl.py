@@ -11,7 +11,7 @@ def kubectl(*words: str) -> str:
     """Use the kubectl of the distribution that -C has found here. A plain one may be missing, or go elsewhere."""
     chosen = GIVEN.values.get("settings")
     if chosen is not None and chosen.origin("servers").startswith("profile ") and not GIVEN.values.get("connected"):
-        product = applications.by_name(chosen.name)
-        if isinstance(product, Kubernetes):
-            return tool_command(product.tool, "kubectl", *words)
+        application = applications.by_name(chosen.name)
+        if isinstance(application, Kubernetes):
+            return tool_command(application.tool, "kubectl", *words)
     return shell_command("kubectl", *words)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..applications import Product
+from ..applications import Application
 from ..applications.kubernetes import Kubernetes
 from ..wording import duration, listed
 from .clock import REACH
@@ -69,7 +69,7 @@ class Stall:
 
     what: str
     cure: str
-    command: str = ""  # of the cure, if the product is known
+    command: str = ""  # of the cure, if the application is known
 
     @property
     def advice(self) -> str:
@@ -103,10 +103,10 @@ def pulse_of(query: Query) -> Pulse:
 
 def stalled_watch(kine: Kine) -> Stall | None:
     """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error."""
-    return stall_of(kine.query, kine.session.network.product)
+    return stall_of(kine.query, kine.session.network.application)
 
 
-def stall_of(query: Query, product: Product | None) -> Stall | None:
+def stall_of(query: Query, application: Application | None) -> Stall | None:
     """The same for a caller that has no session."""
     leases = _rows(query, _NEWEST_LEASES)
     if not leases:
@@ -114,21 +114,21 @@ def stall_of(query: Query, product: Product | None) -> Stall | None:
     if manager := next((row for row in leases if row.name == _MANAGER), None):
         waiting, answer = _unanswered(query)
         if waiting and (waited := _waited(query, waiting[-1], manager)) >= _PATIENCE:
-            return _stalled("the controller manager", waiting, waited, product)
+            return _stalled("the controller manager", waiting, waited, application)
         if stall := _stopped(query, manager, leases[0], answer):
             return stall
-    return _ignored_pods(query, product)
+    return _ignored_pods(query, application)
 
 
-def _stalled(program: str, waiting: list[Row], waited: float, product: Product | None) -> Stall:
+def _stalled(program: str, waiting: list[Row], waited: float, application: Application | None) -> Stall:
     names = list(dict.fromkeys(str(split(row.name)) for row in reversed(waiting)))
     what = (
         f"Kubernetes' watch has stalled: {program} renews its lease, but for at least {duration(waited)} it has not "
         f"reacted to {listed(names, 2)}. Changes do not reach it."
     )
     cure = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
-    if isinstance(product, Kubernetes):
-        return Stall(what, f"{cure}:", product.restart_watch_command())
+    if isinstance(application, Kubernetes):
+        return Stall(what, f"{cure}:", application.restart_watch_command())
     return Stall(what, f"{cure}.")
 
 
@@ -196,7 +196,7 @@ def _lags(workload: Object) -> bool:
     return bool(_generation(workload) > dig(workload, "status", "observedGeneration", of=int))
 
 
-def _ignored_pods(query: Query, product: Product | None) -> Stall | None:
+def _ignored_pods(query: Query, application: Application | None) -> Stall | None:
     """The stall, if the scheduler or a kubelet has not even looked at a new pod. They may use another API server."""
     decoder = ValueDecoder()
     by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet
@@ -214,7 +214,7 @@ def _ignored_pods(query: Query, product: Product | None) -> Stall | None:
             if node and waited >= _PATIENCE:  # a kubelet without its container runtime starts nothing either
                 waited = min(waited, _ready_for(query, node, lease))
             if waited >= _PATIENCE:
-                return _stalled(program, waiting, waited, product)
+                return _stalled(program, waiting, waited, application)
     return None
 
 

@@ -10,14 +10,14 @@ from ..cluster.leadership.transfer import consequence
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.planning import drain_records
 from ..cluster.readiness.write_probe import prove_write
+from ..cluster.status.application_health import ApplicationFindings
+from ..cluster.status.application_members import add_states
 from ..cluster.status.findings import Findings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.lookup import look_at_all
 from ..cluster.status.node import View
 from ..cluster.status.observer import Observer
-from ..cluster.status.product_health import ProductFindings
-from ..cluster.status.product_members import add_states
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
@@ -32,9 +32,9 @@ class Request:
 
     prove               move the leadership to each voter
     max_latency         the milliseconds that a voter may take to answer
-    directory           the data of this machine's node; without it, that of the selected product
+    directory           the data of this machine's node; without it, that of the selected application
     finds_local_causes  read that directory if the node does not answer
-    product_database    the database with a product's tables; without it, that of the selected product
+    application_database    the database with an application's tables; without it, that of the selected application
     write_to            the database for a test write
     """
 
@@ -42,7 +42,7 @@ class Request:
     max_latency: float | None = None
     directory: str | None = None
     finds_local_causes: bool = True
-    product_database: str | None = None
+    application_database: str | None = None
     write_to: str | None = None
 
 
@@ -52,7 +52,7 @@ class Checked:
 
     request: Request
     view: View
-    findings: ProductFindings
+    findings: ApplicationFindings
     health: Health
     proof: Findings | None
     write_time: float | None
@@ -80,11 +80,11 @@ class Checked:
 
 
 def check(context: Context, target: Target, request: Request) -> Checked:
-    """Ask the nodes, read the product's tables, and make the tests that were requested. Raises Error."""
+    """Ask the nodes, read the application's tables, and make the tests that were requested. Raises Error."""
     console = context.console
     with reusing_connections(target) as reusing:
         view, leaderless = _look_for_a_leader(console, reusing)
-        findings = examine(context, view, reusing.network, request.product_database)
+        findings = examine(context, view, reusing.network, request.application_database)
     if request.finds_local_causes:
         add_local_causes(findings, context, view, request.directory)
     add_local_faults(findings, context, view, request.directory)

@@ -10,8 +10,8 @@ import os
 from collections.abc import Iterator
 from time import time
 
+from ..cluster.status.application_health import ApplicationFindings
 from ..cluster.status.node import Node, View
-from ..cluster.status.product_health import ProductFindings
 from ..errors import Error, Interrupted
 from ..recovery.data_owner import Owner
 from ..recovery.disk import disk_faults, emptied_files
@@ -23,8 +23,8 @@ from .context import Context
 _JOINING = 60.0  # seconds that a sound join may take
 
 
-def add_local_faults(findings: ProductFindings, context: Context, view: View, directory: str | None) -> None:
-    """Check the node in `directory`, or else that of the product, or else one that is found. Raises Interrupted."""
+def add_local_faults(findings: ApplicationFindings, context: Context, view: View, directory: str | None) -> None:
+    """Check the node in `directory`, or else that of the application, or else one that is found. Raises Interrupted."""
     try:
         named = _named_directories(view, directory)
         for path in named or likely_directories(context.chosen.text("servers") or ""):
@@ -40,7 +40,7 @@ def add_local_faults(findings: ProductFindings, context: Context, view: View, di
 
 def _named_directories(view: View, directory: str | None) -> list[str]:
     if directory is None:
-        return [path for path in [_directory_of_product(view)] if os.path.isdir(path)]
+        return [path for path in [_directory_of_application(view)] if os.path.isdir(path)]
     if names_its_node(directory):  # a node that has not joined may have no other files
         return [directory]
     if os.path.isfile(directory):  # an archive
@@ -51,12 +51,12 @@ def _named_directories(view: View, directory: str | None) -> list[str]:
         return [place.path for place in places if place.path]
 
 
-def _directory_of_product(view: View) -> str:
-    product = view.product
-    return product.data_directory(product.home) if product is not None and product.home else ""
+def _directory_of_application(view: View) -> str:
+    application = view.application
+    return application.data_directory(application.home) if application is not None and application.home else ""
 
 
-def _check(findings: ProductFindings, view: View, directory: str, is_named: bool) -> None:
+def _check(findings: ApplicationFindings, view: View, directory: str, is_named: bool) -> None:
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
     if not is_named and (node is None or view.via.routes):
@@ -76,7 +76,7 @@ def _subject(owner: Owner, directory: str) -> str:
 
 
 def _add_faults(
-    findings: ProductFindings, view: View, node: Node | None, owner: Owner, directory: str, is_named: bool
+    findings: ApplicationFindings, view: View, node: Node | None, owner: Owner, directory: str, is_named: bool
 ) -> None:
     subject = _subject(owner, directory)
     # For a node that is down, recovery/causes.py reads the whole directory.
@@ -89,9 +89,9 @@ def _add_faults(
         findings.warnings += [f"{subject} {fault}" for fault in emptied_files(directory)]
 
 
-def _add_clone(findings: ProductFindings, view: View, node: Node, directory: str) -> None:
+def _add_clone(findings: ApplicationFindings, view: View, node: Node, directory: str) -> None:
     fact = f"{directory} belongs to {node.address}, which answers from another machine"
-    if directory == _directory_of_product(view):
+    if directory == _directory_of_application(view):
         findings.problems.append(
             f"this machine seems to be a clone: {fact}. Stop the application on this machine, and install it anew "
             "before it joins. Do not let it leave the cluster: that would remove the original."
@@ -117,8 +117,8 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
 
 
 def _how_to_make_way(view: View, node: Node) -> str:
-    product, name = view.product, view.names().get(node.address, "")
-    if product is not None and (remove := product.remove_command(name, node.address, is_lost=True)):
+    application, name = view.application, view.names().get(node.address, "")
+    if application is not None and (remove := application.remove_command(name, node.address, is_lost=True)):
         return f"Let it join again after this, once, on another member: {remove}"
     # By its id, so that a second run cannot remove the new member.
     remove = shell_command("dqshell", "remove", f"{node.id:x}")

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
 
+from ..cluster.status.application_health import ApplicationFindings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.node import View
-from ..cluster.status.product_health import ProductFindings
 from ..errors import Error, Interrupted, Refused
 from ..history.log import elections
 from ..recovery.data_places import find_data
@@ -49,7 +49,7 @@ def show_metrics(context: Context, checked: Checked, cluster: str | None) -> Non
         *_maintenance_gauges(checked.view),
         Gauge("database_size_bytes", "Size of the database.", sizes),
         Gauge("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
-        *_product_gauges(checked.findings),
+        *_application_gauges(checked.findings),
     )
     for gauge in gauges:
         for line in _format_gauge(gauge, common_labels):
@@ -133,12 +133,12 @@ def _maintenance_gauges(view: View) -> Iterator[Gauge]:
     yield Gauge("node_release_info", "The releases of dqlite that it may run.", releases)
 
 
-def _product_gauges(findings: ProductFindings) -> Iterator[Gauge]:
-    if findings.product is None:
+def _application_gauges(findings: ApplicationFindings) -> Iterator[Gauge]:
+    if findings.application is None:
         return
     members = findings.members
     pending = [member for member in members if member.is_pending]
-    yield _plain_gauge("product_members", "Members in the product's own table.", len(members))
+    yield _plain_gauge("product_members", "Members in the application's own table.", len(members))
     yield _plain_gauge("product_members_mismatched", "Members that one of the lists lacks.", len(findings.mismatched))
     yield _plain_gauge("product_members_pending", "Members that have not finished joining.", len(pending))
     if all(member.version for member in members):
@@ -147,9 +147,9 @@ def _product_gauges(findings: ProductFindings) -> Iterator[Gauge]:
     yield Gauge("member_certificate_expiry_timestamp_seconds", "When the member's own certificate expires.", expiries)
     if any(member.state.heartbeat for member in members):
         yield _plain_gauge(
-            "product_members_offline", "Members that the product counts as offline.", len(findings.offline)
+            "product_members_offline", "Members that the application counts as offline.", len(findings.offline)
         )
-    if findings.product.has_member_states:
+    if findings.application.has_member_states:
         yield _plain_gauge("product_members_evacuated", "Members that are evacuated.", len(findings.evacuated))
 
 
@@ -173,8 +173,8 @@ def _database_sizes(context: Context, view: View) -> Samples:
 
 
 def _last_election(context: Context, directory: str | None) -> Samples:
-    """When the node with this data directory, or else that of the selected product, voted last."""
-    if directory is None and context.product is None:
+    """When the node with this data directory, or else that of the selected application, voted last."""
+    if directory is None and context.application is None:
         return []
     try:
         directories = context.data_directories() if directory is None else [directory]

@@ -9,10 +9,10 @@ from functools import cached_property
 from time import gmtime, strftime
 
 from .. import __version__
+from ..cluster.status.application_health import ApplicationFindings
 from ..cluster.status.health import Health
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import look, once_led
-from ..cluster.status.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
 from ..driver import role_name
@@ -88,7 +88,7 @@ class Report:
                 yield f"Not available: {_escaped(reason_of(error))}"
 
     def _hosts(self) -> list[str]:
-        """The hosts of all known nodes, and the product's names for them, which are often those of machines."""
+        """The hosts of all known nodes, and the application's names for them, which are often those of machines."""
         try:
             target = self._context.target
             nodes = self._view.nodes
@@ -116,7 +116,7 @@ class Report:
         )
 
     @cached_property
-    def _findings(self) -> ProductFindings:
+    def _findings(self) -> ApplicationFindings:
         return examine(self._context, self._view, self._context.target.network, timeout=STEP)
 
     def _versions(self) -> Lines:
@@ -131,7 +131,7 @@ class Report:
             yield "- no libdqlite on this machine"
 
     def _health(self) -> Lines:
-        findings = self._findings  # first, because it notes the product's failure domains in the view
+        findings = self._findings  # first, because it notes the application's failure domains in the view
         health = Health(self._view, self._context.target.listed, None)
         health.add(findings.problems, findings.warnings, findings.names)
         yield f"**{_escaped(health.summary)}**"
@@ -174,11 +174,11 @@ class Report:
             yield f"- {_escaped(', '.join(nodes))}: {_escaped(text)}"
         if not lists:
             yield "No node answers."
-        yield from self._members_of_product()
+        yield from self._members_of_application()
 
-    def _members_of_product(self) -> Lines:
-        if product := self._findings.product:
-            yield f"- in the table of {product.title}:"
+    def _members_of_application(self) -> Lines:
+        if application := self._findings.application:
+            yield f"- in the table of {application.title}:"
         for member in self._findings.members:
             facts = [member.address, *(f"{name} {number}" for name, number in member.version.items())]
             if member.is_pending:
@@ -223,7 +223,7 @@ class Report:
     def _directories(self) -> list[str]:
         if self._directory is not None:
             return [self._directory]
-        if self._context.product is None:
+        if self._context.application is None:
             raise ConfigurationError(
                 "no directory was given; use --directory, or -C with an application on this machine"
             )

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterator
 from time import gmtime, strftime
 
-from ..applications import Product
+from ..applications import Application
 from ..cluster.status.node import View
 from ..data_directory.damage import DELETED
 from ..data_directory.names import METADATA
@@ -14,7 +14,7 @@ from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted
 from .app_files import how_to_move
-from .data_owner import CLUSTER, INFO, is_of_this_machine, owner_of, product_of, why_running
+from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
 
@@ -23,12 +23,16 @@ _LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
 
 
 def causes(
-    place: DataPlace, asked: View | None, named: Product | None, library: Callable[[], str], progress: ReportProgress
+    place: DataPlace,
+    asked: View | None,
+    named: Application | None,
+    library: Callable[[], str],
+    progress: ReportProgress,
 ) -> Iterator[str]:
     """Yield a text for each cause, with its cure; none if the directory's node answers. Raises OSError.
 
-    `asked`: the cluster, or None if it could not be asked. `named`: the product that the user named. `library`: as for
-    `inspect`.
+    `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
+    for `inspect`.
     """
     view = asked or View([])
     owner = owner_of(place.files)
@@ -40,28 +44,31 @@ def causes(
     address = inspection.member.address if inspection.member else owner.address
     if any(node.address == address and node.is_online for node in view.nodes):
         return
-    product = named or product_of(owner, inspection.directory, place.shown, None)
+    application = named or application_of(owner, inspection.directory, place.shown, None)
     subject = f"the node of {place.shown}"
     if address:
         subject = f"the node of this machine, {address},"
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:
-        join = _ending_with(product.add_command())
+        join = _ending_with(application.add_command())
         yield f"{subject} is not a member any more. Do not start it with this data; let it join as a new one{join}"
         return
-    faults = [*_address_faults(inspection, product, view, address), *_file_faults(inspection, product, view, address)]
+    faults = [
+        *_address_faults(inspection, application, view, address),
+        *_file_faults(inspection, application, view, address),
+    ]
     yield from (f"{subject} {fault}" for fault in faults)
     if not faults and asked:
-        yield f"{subject} {_process_advice(inspection, product, address)}"
+        yield f"{subject} {_process_advice(inspection, application, address)}"
 
 
-def _file_faults(inspection: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
+def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[str]:
     """Yield what is wrong with the node's disk and files. Each text continues a sentence about the node."""
     directory = inspection.place.shown
     for note in inspection.notes:
         if note.finding.kind == "full":
             yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
-    refill = _refill_advice(inspection, product, view, address)
+    refill = _refill_advice(inspection, application, view, address)
     for diagnosis in inspection.damage[:_SHOWN]:
         # If the others can send all data, that replaces the remedies for single files.
         advice = "" if refill else " ".join([diagnosis.remedy, *diagnosis.to_type])
@@ -76,12 +83,12 @@ def _file_faults(inspection: Inspection, product: Product, view: View, address: 
         yield f"can get all data from the others. {refill}"
 
 
-def _refill_advice(inspection: Inspection, product: Product, view: View, address: str) -> str:
-    """How a node whose log is damaged gets a new one, and stays a member of its product; "" if it cannot.
+def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
+    """How a node whose log is damaged gets a new one, and stays a member of its application; "" if it cannot.
 
-    The product's own removal would also drop the member's instances or disks. dqlite must forget the node, so that it
-    neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep the
-    first node of a cluster from founding another one.
+    The application's own removal would also drop the member's instances or disks. dqlite must forget the node, so that
+    it neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep
+    the first node of a cluster from founding another one.
     """
     member = next((listed for listed in view.members() if listed.address == address), None)
     metadata = inspection.directory.metadata
@@ -94,15 +101,15 @@ def _refill_advice(inspection: Inspection, product: Product, view: View, address
     if not (metadata and metadata.term):
         return ""
     directory = os.path.realpath(inspection.place.path)
-    service = product.service(inspection.place.path)
+    service = application.service(inspection.place.path)
     aside = f"{directory}.damaged-{strftime('%Y%m%d-%H%M%S', gmtime())}"
     steps = [
-        product.dqshell("remove", "--force", "--yes", member.address),
+        application.dqshell("remove", "--force", "--yes", member.address),
         shell_command("mkdir", aside),
         shell_command(
             "find", directory, "-maxdepth", "1", "-type", "f", "-regex", _LOG, "-exec", "mv", "-t", aside, "{}", "+"
         ),
-        product.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
+        application.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
         service.start,
     ]
     if inspection.running:
@@ -113,41 +120,41 @@ def _refill_advice(inspection: Inspection, product: Product, view: View, address
     return f"Keep it stopped, and start it after these commands on this machine. Run: {commands}"
 
 
-def _address_faults(inspection: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
+def _address_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[str]:
     """Yield what keeps the node from listening at its address. Each text continues a sentence about the node."""
-    configured = product.own_address(inspection.place.files)
+    configured = application.own_address(inspection.place.files)
     if configured and address and configured != address:
-        yield f"is set up to listen at {configured} instead. Write {address} into the settings of {product.title}."
+        yield f"is set up to listen at {configured} instead. Write {address} into the settings of {application.title}."
     elif not is_of_this_machine(address):
-        move = _move_advice(inspection, product, view, address)
+        move = _move_advice(inspection, application, view, address)
         yield f"has an address that this machine does not have. Give the machine that address again. {move}"
 
 
-def _move_advice(inspection: Inspection, product: Product, view: View, address: str) -> str:
+def _move_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
     """Say how to give the node another address."""
     if view.leader_is_confirmed:
-        remove = product.remove_command(view.names().get(address, ""), address, is_lost=True)
-        remove = remove or product.dqshell("remove", address)
+        remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
+        remove = remove or application.dqshell("remove", address)
         return f"Or let it join again without its data, after this on another member: {remove}"
     first = "Or, if most voters have kept their addresses, start those, and run this check again."
-    objection, instead = product.move_objection(())
+    objection, instead = application.move_objection(())
     if objection:
         return f"{first} Otherwise, stop all members. {instead}"
-    if command := product.recover_command(inspection.place.path):
+    if command := application.recover_command(inspection.place.path):
         return f"{first} Otherwise, stop all members, and run this only on the one with the newest data: {command}"
     members = inspection.directory.members
-    force = ["--force"] if product.recovery_objection() else []
+    force = ["--force"] if application.recovery_objection() else []
     if not members:
         return "Or run this check on the machine of a voter, because this node has no data."
     if len(members) == 1:
         words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS", *force]
-        return f"Or stop it, and on this machine run: {product.dqshell(*words)}"
+        return f"Or stop it, and on this machine run: {application.dqshell(*words)}"
     return f"{first} Otherwise, {how_to_move(members, force)}."
 
 
-def _process_advice(inspection: Inspection, product: Product, address: str) -> str:
+def _process_advice(inspection: Inspection, application: Application, address: str) -> str:
     """Say what to do about a node whose files and address have no fault."""
-    service = product.service(inspection.place.path)
+    service = application.service(inspection.place.path)
     if inspection.running:
         restart = _ending_with(service.restart)
         return f"is running ({inspection.reason}), and its files show no fault. See its log, or restart it{restart}"
@@ -164,5 +171,5 @@ def _process_advice(inspection: Inspection, product: Product, address: str) -> s
 
 
 def _ending_with(command: str) -> str:
-    """The end of a sentence that tells what to do: the product's command for it, if it has one."""
+    """The end of a sentence that tells what to do: the application's command for it, if it has one."""
     return f": {command}" if command else "."

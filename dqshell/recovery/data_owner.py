@@ -5,7 +5,7 @@ dqlite's own files do not tell. The files beside them do:
     go-dqlite's app   info.yaml (this node) and cluster.yaml (the members) in the directory itself
     dqlite_server     server-info in the directory itself (the C API of libdqlite that keeps its own list of nodes)
     dqshell sandbox   ../sandbox.json
-    products          see `Product.own_address` and `Product.local_members`
+    applications          see `Application.own_address` and `Application.local_members`
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 
 from .. import applications
-from ..applications import PLAIN, Product
+from ..applications import PLAIN, Application
 from ..data_directory.description import DataDirectory
 from ..data_directory.files import Folder, HeldFolder
 from ..data_directory.names import LOCK
@@ -37,8 +37,8 @@ class Owner:
     kind: str  # APP for go-dqlite's app, or BARE for a program without its files
     id: int = 0  # 0 if unknown
     address: str = ""  # "" if unknown
-    family: Product = PLAIN  # the product whose files are beside the directory, or one like it
-    names: Mapping[str, str] = field(default_factory=dict)  # the product's names for the members, by address
+    family: Application = PLAIN  # the application whose files are beside the directory, or one like it
+    names: Mapping[str, str] = field(default_factory=dict)  # the application's names for the members, by address
 
 
 def owner_of(files: Folder) -> Owner:
@@ -57,14 +57,14 @@ def owner_of(files: Folder) -> Owner:
     return Owner(BARE, *_recorded_node(files, _read_server_info, _read_sandbox), family, names)
 
 
-def product_of(owner: Owner, directory: DataDirectory, shown: str, named: str | None) -> Product:
-    """The product that a directory belongs to, or PLAIN.
+def application_of(owner: Owner, directory: DataDirectory, shown: str, named: str | None) -> Application:
+    """The application that a directory belongs to, or PLAIN.
 
     `named`: the user's choice with -C, which counts, because the directory may be a copy. Otherwise its path tells, in
     `shown` if it is in an archive.
     """
-    if product := applications.by_name(named):
-        return product
+    if application := applications.by_name(named):
+        return application
     if owner.kind == BARE and owner.family is PLAIN:
         return PLAIN
     compresses = not directory.snapshot or directory.snapshot.compressed

@@ -34,9 +34,9 @@ _DATA = re.compile(
 )
 # Files that tell the owner.
 _BESIDE = {"info.yaml", "cluster.yaml", "server-info", "sandbox.json"}
-_BESIDE |= {split(product.beside)[1] for product in applications.ALL if product.beside}
+_BESIDE |= {split(application.beside)[1] for application in applications.ALL if application.beside}
 
-_DEPTH = 4  # directories; products keep it up to three below their own
+_DEPTH = 4  # directories; applications keep it up to three below their own
 _MOST = 2000  # directories to search
 _SPARE = 1 << 24  # bytes that stay free on the disk
 

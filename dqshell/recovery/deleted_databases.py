@@ -9,7 +9,8 @@ Older nodes do not understand that, and keep the database. What follows depends 
     in a snapshot's WAL (before 1.17.0)          starts                           does not start
     in a snapshot, with more (1.17.0 to 1.18.1)  does not start                   does not start
 
-The last case is damage, which data_directory/directory.py finds. The others depend on the release, and are explained here.
+The last case is damage, which data_directory/directory.py finds. The others depend on the release, and are explained
+here.
 """
 
 from __future__ import annotations

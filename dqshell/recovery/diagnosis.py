@@ -1,7 +1,7 @@
 """Explain what damage to a data directory means for its node, and what to do.
 
-Both come from the prediction of the node's start (data_directory/start.py). A remedy is advised only if the node is predicted
-to start with the whole log after it.
+Both come from the prediction of the node's start (data_directory/start.py). A remedy is advised only if the node is
+predicted to start with the whole log after it.
 """
 
 from __future__ import annotations

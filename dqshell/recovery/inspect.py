@@ -21,7 +21,7 @@ from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Relea
 from ..system.progress import ReportProgress
 from ..wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
-from .data_owner import Owner, owner_of, product_of, steady, why_running
+from .data_owner import Owner, application_of, owner_of, steady, why_running
 from .data_places import DataPlace
 from .database_copies import Copies
 from .deleted_databases import check_deletions
@@ -42,7 +42,7 @@ class Inspection:
     damage: list[Diagnosis]
     notes: list[Diagnosis]  # facts that are not damage
     start: Start  # what libdqlite makes of the files
-    names: Mapping[str, str]  # the product's names for the members, by address
+    names: Mapping[str, str]  # the application's names for the members, by address
     # `compare` fills in the rest.
     newest: bool = False  # no other directory has a newer log
     alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
@@ -52,8 +52,8 @@ class Inspection:
 def inspect(
     place: DataPlace, library: Callable[[], str] = str, progress: ReportProgress = str, cluster: str | None = None
 ) -> Inspection:
-    """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the product
-    that the user named.
+    """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the
+    application that the user named.
 
     Raises OSError if the directory cannot be read.
     """
@@ -78,7 +78,7 @@ def inspect(
     if not any(finding.kind == DELETED for finding in directory.damage):  # otherwise, its remedy names the release
         by_release += check_deletions(directory, library)
     if directory.snapshot:
-        compresses = product_of(owner, directory, place.shown, cluster).compresses
+        compresses = application_of(owner, directory, place.shown, cluster).compresses
         by_release += check_format(directory.snapshot, library(), compresses)
     for diagnosis, is_fatal in by_release:
         if is_fatal:

@@ -1,4 +1,4 @@
-"""Find the data directory of this machine's node, if neither the user nor a product names it."""
+"""Find the data directory of this machine's node, if neither the user nor an application names it."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ..applications import PLAIN, Product
+from ..applications import PLAIN, Application
 from ..applications.facts import Recovered
 from ..system.atomic_file import explained, scratch_directory
 from ..system.shell_command import shell_command
@@ -27,42 +27,42 @@ _KEEP_OLD = "--backup=numbered"  # mv and tar rename what is in the way
 class NewMachine:
     """What an archive has and lacks for the member that is recovered."""
 
-    product: Product
+    application: Application
     saved: SavedMember | None  # None if the archive has no files that fit this member
     root: str  # where they belong; "" if that is not known
     other: str = ""  # the address of another member, if the archive has the files of that one
 
     @classmethod
     def plan(
-        cls, product: Product, saved: SavedMember | None, address: str, variables: Mapping[str, str]
+        cls, application: Application, saved: SavedMember | None, address: str, variables: Mapping[str, str]
     ) -> NewMachine:
         """`address`: the one that the recovered member had."""
-        if saved is None or saved.product.files != product.files:
-            return cls(product, None, "")
+        if saved is None or saved.application.files != application.files:
+            return cls(application, None, "")
         if saved.address in ("", address):
-            return cls(product, saved, product.root_for(saved.root, variables))
-        if product is PLAIN:  # its members differ only in info.yaml, which a recovery writes
-            return cls(product, saved, "")
-        return cls(product, None, "", saved.address)
+            return cls(application, saved, application.root_for(saved.root, variables))
+        if application is PLAIN:  # its members differ only in info.yaml, which a recovery writes
+            return cls(application, saved, "")
+        return cls(application, None, "", saved.address)
 
     @property
     def lacks(self) -> list[str]:
-        return lacking_files(self.product, self.saved)
+        return lacking_files(self.application, self.saved)
 
     @property
     def files(self) -> dict[str, SavedFile]:
         """Those that the user must put back."""
-        written = [os.path.join(self.product.files.data, name) for name in (INFO, CLUSTER)]
+        written = [os.path.join(self.application.files.data, name) for name in (INFO, CLUSTER)]
         saved = self.saved.files if self.saved else {}
         return {path: file for path, file in saved.items() if path not in written}
 
     def doubts(self) -> Iterator[str]:
-        title = self.product.title
+        title = self.application.title
         if self.other:
             yield f"the archive has the files of another member; to bring that one back, use --keep {self.other}"
         if self.lacks:
             yield f"the archive lacks {listed(self.lacks)} of this member, without which {title} does not work"
-        if not self.product.files.is_tested:
+        if not self.application.files.is_tested:
             yield f"not tested: whether {title} comes back from an archive"
 
     def corrected(self, recovered: Recovered) -> bytes | None:
@@ -75,12 +75,14 @@ class NewMachine:
         if not self.saved.address or self.saved.absent:  # there is no list of members to correct
             return replace(self.saved, files=files).encode()
         with explained("correct", MEMBER), TemporaryDirectory(prefix="dqshell-", dir=scratch_directory()) as root:
-            secret = self.product.files.secret
+            secret = self.application.files.secret
             for name, file in files.items():
                 if not any(map((path := Path(root, name)).match, secret)):
                     path.parent.mkdir(parents=True, exist_ok=True)
                     path.write_bytes(file.content)
-            self.product.correct_files(replace(recovered, directory=os.path.join(root, self.product.files.data)), _OLD)
+            self.application.correct_files(
+                replace(recovered, directory=os.path.join(root, self.application.files.data)), _OLD
+            )
             for path in filter(Path.is_file, Path(root).rglob("*")):
                 if _OLD not in (name := str(path.relative_to(root))):
                     files[name] = replace(files.get(name, SavedFile(b"")), content=path.read_bytes())
@@ -90,18 +92,18 @@ class NewMachine:
         """What puts the recovered directory, which the user calls `shown`, and the member's files in their places."""
         assert self.saved
         root = self.root or os.path.abspath(shown)
-        place = os.path.normpath(os.path.join(root, self.product.files.data))
+        place = os.path.normpath(os.path.join(root, self.application.files.data))
         is_in_place = os.path.realpath(place) == os.path.realpath(recovered.directory)
-        if self.product is not PLAIN or not is_in_place:
-            stop = self.product.service(place).stop
-            install = f"Install the same release of {self.product.title} as before, and stop it"
+        if self.application is not PLAIN or not is_in_place:
+            stop = self.application.service(place).stop
+            install = f"Install the same release of {self.application.title} as before, and stop it"
             yield f"{install}: {stop}" if stop else f"{install}."
         if self.saved.owner != owner_name(os.stat(recovered.directory)):
             yield f"Give the data to its former owner: {shell_command('chown', '-R', '--', self.saved.owner, shown)}"
         if not is_in_place:
             make = shell_command("mkdir", "-p", "--", os.path.dirname(place))
             move = shell_command("mv", "-T", _KEEP_OLD, "--", shown, place)
-            yield f"Move it to where {self.product.title} had its data: {make} && {move}"
+            yield f"Move it to where {self.application.title} had its data: {make} && {move}"
         if self.files:
             packed = os.path.join(place, MEMBER)
             unpack = shell_command("tar", "-xpf", packed, _KEEP_OLD, "-C", root)

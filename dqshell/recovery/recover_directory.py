@@ -12,7 +12,7 @@ marks the new one. Nodes never write to closed segments and snapshots, so both d
 
 Two more marks tell the next run that the process was killed after the exchange, when the rest was still to be done:
 
-    UNREPORTED             in DIR, until the product's files are corrected and the user has the next steps
+    UNREPORTED             in DIR, until the application's files are corrected and the user has the next steps
     UNDOING.before-TIME    put into the recovered directory before an undo. If the directory with that name has it, the
                            exchange has happened, and only the new name DIR.undone-TIME is missing
 """
@@ -366,7 +366,7 @@ def _unused_name(directory: str, mark: str) -> str:
         neighbours = os.listdir(os.path.dirname(directory))
     first = mark + strftime("%Y%m%d-%H%M%S", gmtime())
     end, number = first, 1
-    # The copies of a product's files get the same end, and outlast an undo.
+    # The copies of an application's files get the same end, and outlast an undo.
     while os.path.lexists(directory + end) or any(name.endswith(end) for name in neighbours):
         number += 1
         end = f"{first}-{number}"

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 from glob import glob
 
 from .. import applications
-from ..applications import PLAIN, Product
+from ..applications import PLAIN, Application
 from ..applications.facts import Recovered, Tables
+from ..cluster.status.application_members import tables_of, tables_sql
 from ..cluster.status.node import find_member
-from ..cluster.status.product_members import tables_of, tables_sql
 from ..data_directory.configuration import StoredMember
 from ..data_directory.description import DataDirectory, Position
 from ..data_directory.names import LOCK
@@ -26,7 +26,7 @@ from ..system.shell_command import shell_command
 from ..wording import listed
 from . import recover_directory
 from .app_files import JOIN, belongs_to_app, new_app_files
-from .data_owner import APP, INFO, Owner, owner_of, product_of, why_running
+from .data_owner import APP, INFO, Owner, application_of, owner_of, why_running
 from .data_places import DataPlace
 from .database_copies import Copies
 from .deleted_databases import check_deletions
@@ -37,7 +37,7 @@ from .new_machine import NewMachine
 from .other_members import Answers
 from .packed import PackedFolder
 from .recover_directory import UNREPORTED, mark_of
-from .saved_member import MEMBER, SavedMember, UnusableMember, product_in, read_member
+from .saved_member import MEMBER, SavedMember, UnusableMember, application_in, read_member
 
 _log = Logger(__name__)
 
@@ -51,10 +51,10 @@ class Home:
     directory: DataDirectory  # its content
     owner: Owner
     id: int  # of its node; 0 if unknown
-    names: Mapping[int, str] = field(default_factory=dict)  # the product's names for the members, by id
-    tables: Tables = field(default_factory=dict)  # those of the product's database
+    names: Mapping[int, str] = field(default_factory=dict)  # the application's names for the members, by id
+    tables: Tables = field(default_factory=dict)  # those of the application's database
     # Only for a folder of `dqshell archive`:
-    archived: Product | None = None  # the product that it seems to be of
+    archived: Application | None = None  # the application that it seems to be of
     saved: SavedMember | None = None  # the member's files in it
     unusable: str = ""  # why these cannot be read
 
@@ -77,10 +77,10 @@ class Recovery:
     """The plan of a recovery: the newest log is put into the directory of a remaining node, with new members.
 
     That node is the only voter of the new cluster, so it leads immediately. The other remaining nodes are stand-bys.
-    Lost members stay as spares if the product must remove them itself.
+    Lost members stay as spares if the application must remove them itself.
     """
 
-    product: Product
+    application: Application
     homes: list[Home]  # all directories that were read
     source: Home  # the one whose log is used
     target: Home  # the one that is replaced
@@ -89,7 +89,7 @@ class Recovery:
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
     answers: Answers = field(default_factory=Answers)  # those of the members, once they were asked
     obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
-    corrected: list[str] | None = None  # the product's files that were changed, too; None until that has succeeded
+    corrected: list[str] | None = None  # the application's files that were changed, too; None until that has succeeded
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
 
     @property
@@ -119,7 +119,7 @@ class Recovery:
     @property
     def _not_beside(self) -> list[str]:
         """The needed files that are not in their places around the target."""
-        files = self.product.files
+        files = self.application.files
         root = files.root_of(self.target.path)
         patterns = files.public + files.secret if root else ()
         present = [path for pattern in patterns for path in glob(pattern, root_dir=root)]
@@ -128,7 +128,7 @@ class Recovery:
     @property
     def _is_in_place(self) -> bool:
         """Whether the target is the application's own directory."""
-        places = [os.path.realpath(self.product.data_directory(home)) for home in self.product.directories]
+        places = [os.path.realpath(self.application.data_directory(home)) for home in self.application.directories]
         return os.path.realpath(self.target.path).endswith(tuple(places))
 
     @property
@@ -165,7 +165,7 @@ class Recovery:
         dangers = []
         if self.splits_the_cluster:
             dangers.append(f"the cluster is still running: {self.answers.sign_of_life}")
-        if self.moved and (objection := self.product.move_objection(self.source.tables)[0]):
+        if self.moved and (objection := self.application.move_objection(self.source.tables)[0]):
             dangers.append(objection)
         if self.source.directory.damage:
             dangers.append(f"{self.source.shown} is damaged")
@@ -193,7 +193,9 @@ class Recovery:
         if self.machine:
             doubts += self.machine.doubts()
         elif self.lacks:
-            doubts.append(f"this member lacks {listed(self.lacks)}, without which {self.product.title} does not work")
+            doubts.append(
+                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work"
+            )
         return doubts
 
     @property
@@ -203,8 +205,8 @@ class Recovery:
         return {member.address for member in (*self.before, *self.after) if member.id in ids}
 
     @property
-    def for_the_product(self) -> Recovered:
-        """The facts that the product needs to correct its files, and to name its next steps."""
+    def for_the_application(self) -> Recovered:
+        """The facts that the application needs to correct its files, and to name its next steps."""
         # The source comes last, so that its names win.
         names = {id: name for home in [*self.homes, self.source] for id, name in home.names.items()}
         return Recovered(self.target.path, self.kept, self.lost, [new for _, new in self.moved], names)
@@ -218,8 +220,8 @@ class Recovery:
         lines += [f"new address: {new.address} instead of {old.address}" for old, new in self.moved]
         if self.lost:
             left_out = ", ".join(member.address for member in self.lost)
-            if self.product.keeps_lost:
-                left_out += f"; spares until {self.product.title} removes them"
+            if self.application.keeps_lost:
+                left_out += f"; spares until {self.application.title} removes them"
             lines.append(f"left out: {left_out}")
         if stopped := [address for address in self.answers.stopped if address not in self._read_addresses]:
             lines.append(f"stopped, as the connection is refused: {', '.join(stopped)}")
@@ -254,8 +256,8 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
         directory = read_and_check(place.files, copies, progress, to_start=True)
-        tables, names = _product_tables(copies, owner)
-        archived = product_in(copies) if isinstance(place.files, PackedFolder) else None
+        tables, names = _application_tables(copies, owner)
+        archived = application_in(copies) if isinstance(place.files, PackedFolder) else None
     own = own_member(directory, owner)
     id = own.id if own else owner.id
     shown = place.shown
@@ -277,13 +279,14 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
                 home.saved = read_member(place.path)
         except UnusableMember as error:
             home.unusable = str(error)
-        if home.saved and home.saved.application:
-            home.archived = home.saved.product
+        if home.saved and home.saved.application_name:
+            home.archived = home.saved.application
     return home
 
 
-def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
-    """The tables of the product's database, and its names for the members, by address. Its files often lack them."""
+def _application_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
+    """The tables of the application's database, and its names for the members, by address. Its files often lack
+    them."""
     names = dict(owner.names)
     for family in applications.ALL:
         tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
@@ -306,7 +309,7 @@ def plan(
 ) -> Recovery:
     """Choose the newest directory, and plan the new cluster.
 
-    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the product that the
+    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the application that the
     user named. `library`: as for `inspect`. `variables`: the environment. Raises InterfaceError, Refused.
     """
     source = _choose_source(homes)
@@ -320,21 +323,21 @@ def plan(
         raise InterfaceError(f"{unkept[0]} has a new address, but is not among those that are kept")
     _assign_owners(homes, kept, before)
     target = _choose_target(homes, source, kept)
-    product = product_of(target.owner, target.directory, target.shown, cluster)
+    application = application_of(target.owner, target.directory, target.shown, cluster)
     machine = None
     if target.archived:
         address = next(member.address for member in kept if member.id == target.id)
-        known = target.archived if product is PLAIN else product
+        known = target.archived if application is PLAIN else application
         machine = NewMachine.plan(known, target.saved, address, variables or {})
-        if not moving:  # a drill must neither be refused for the product's sake, nor keep the old members as spares
-            product = known
+        if not moving:  # a drill must neither be refused for the application's sake, nor keep the old members as spares
+            application = known
         elif known is PLAIN:  # the address may be part of the path
             machine = replace(machine, root="")
     after = _new_members(kept, moving, target.id)
-    if product.keeps_lost:
+    if application.keeps_lost:
         after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
     _check_addresses(after)
-    recovery = Recovery(product, list(homes), source, target, before, after, machine=machine)
+    recovery = Recovery(application, list(homes), source, target, before, after, machine=machine)
     recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.directory) for home in homes})
     recovery.obstacles = _obstacles(recovery, library)
     return recovery
@@ -429,11 +432,11 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
     obstacles = [f"the {finding.file} is damaged" for finding in directory.damage if finding.kind == WRONG_PAGES]
     snapshot = directory.snapshot
     if snapshot and (snapshot.wal or not snapshot.compressed):  # otherwise, the library need not be loaded
-        for diagnosis, is_fatal in check_format(snapshot, library(), recovery.product.compresses):
+        for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
             if is_fatal:
                 obstacles.append(f"libdqlite on this machine cannot load {snapshot.file}: {diagnosis.finding.what}")
     if recovery.machine and recovery.moved:
-        obstacles += filter(None, recovery.machine.product.move_objection(recovery.source.tables)[:1])
+        obstacles += filter(None, recovery.machine.application.move_objection(recovery.source.tables)[:1])
     for diagnosis, _ in check_deletions(directory, library):
         finding = diagnosis.finding
         obstacles.append(f"{finding.file or recovery.source.shown}: {finding.what}. {diagnosis.means}")
@@ -461,9 +464,9 @@ def carry_out(recovery: Recovery) -> str:
     target = recovery.target
     texts: dict[str, str | bytes | None] = {**recovery.texts(), UNREPORTED: str(log.last.index)}
     if recovery.machine:
-        texts[MEMBER] = recovery.machine.corrected(recovery.for_the_product)
+        texts[MEMBER] = recovery.machine.corrected(recovery.for_the_application)
     before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
     with suppress(OSError):  # then the next steps say how to do it
-        recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
+        recovery.corrected = recovery.application.correct_files(recovery.for_the_application, mark_of(before))
         _log.info("corrected the application's files: %s", recovery.corrected)
     return before

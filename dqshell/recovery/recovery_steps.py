@@ -21,9 +21,9 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
         return
     yield from _before_the_start(recovery)
     root = recovery.machine.root if recovery.machine else ""
-    yield from _starting(recovery, recovery.product.service(root or recovery.target.path).start)
+    yield from _starting(recovery, recovery.application.service(root or recovery.target.path).start)
     yield from _about_the_lost(recovery)
-    yield from recovery.product.steps_for_lost(recovery.for_the_product)
+    yield from recovery.application.steps_for_lost(recovery.for_the_application)
     yield from _growing(recovery)
 
 
@@ -41,8 +41,8 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[str]:
 
 
 def _before_the_start(recovery: Recovery) -> Iterator[str]:
-    answers, product, target = recovery.answers, recovery.product, recovery.target
-    recovered = recovery.for_the_product
+    answers, application, target = recovery.answers, recovery.application, recovery.target
+    recovered = recovery.for_the_application
     first = recovery.kept[0]
     if (running := [*answers.answering, *answers.listening]) and not recovery.is_apart:
         undo = shell_command("dqshell", "recover", "--undo", target.shown)
@@ -50,14 +50,16 @@ def _before_the_start(recovery: Recovery) -> Iterator[str]:
             f"Check on the {plural(len(running), 'machine', 'machines')} of {listed(running)} whether the cluster "
             f"still works. If it does, run `{undo}` here, and skip the other steps. If not, stop the nodes there."
         )
-    if recovery.is_apart and product is not PLAIN:
-        yield f"If this is a drill, go on only on a machine from which {product.title} cannot reach the old cluster."
+    if recovery.is_apart and application is not PLAIN:
+        yield (
+            f"If this is a drill, go on only on a machine from which {application.title} cannot reach the old cluster."
+        )
     machine = recovery.machine
-    if machine and machine.lacks and product.database and product.files.is_tested:
-        save = shell_command("dqshell", "backup", product.database, "FILE", "--directory", target.shown)
+    if machine and machine.lacks and application.database and application.files.is_tested:
+        save = shell_command("dqshell", "backup", application.database, "FILE", "--directory", target.shown)
         yield (
             f"Find this member's {listed(recovery.lacks)}. If you have no copy, skip the other steps, set "
-            f"{product.title} up anew with the members' old names, and restore the backup that this makes: {save}"
+            f"{application.title} up anew with the members' old names, and restore the backup that this makes: {save}"
         )
     if machine and machine.saved:
         if not is_of_this_machine(first.address):
@@ -66,14 +68,14 @@ def _before_the_start(recovery: Recovery) -> Iterator[str]:
         yield from _own_copies(recovery, machine.root or target.shown)
         return
     yield from _own_copies(recovery, "the application's directory")
-    # A product that keeps the role in a file of its own has a step that puts both back.
-    if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not product.keeps_role:
+    # An application that keeps the role in a file of its own has a step that puts both back.
+    if len(recovery.homes) > 1 and not is_of_this_machine(first.address) and not application.keeps_role:
         yield (
             f"Copy {target.shown} back to the machine of {recovered.named(first)}, in place of its data directory. "
             "Move the old one away first, and give the files the same owner."
         )
     # Files that the user has yet to bring for an archive were not corrected.
-    yield from product.steps_before_start(recovered, recovery.corrected is not None and not machine)
+    yield from application.steps_before_start(recovered, recovery.corrected is not None and not machine)
 
 
 def _own_copies(recovery: Recovery, root: str) -> Iterator[str]:
@@ -82,7 +84,7 @@ def _own_copies(recovery: Recovery, root: str) -> Iterator[str]:
 
 
 def _starting(recovery: Recovery, command: str) -> Iterator[str]:
-    target, recovered = recovery.target, recovery.for_the_product
+    target, recovered = recovery.target, recovery.for_the_application
     first, *others = recovery.kept
     named = recovered.named
     how_to_start = f": {command}" if command else ""
@@ -92,7 +94,7 @@ def _starting(recovery: Recovery, command: str) -> Iterator[str]:
         yield f"If it does, keep the data of all nodes, and save what can be read for a new cluster: {save}"
     elif recovery.lacks:
         yield f"Start {named(first)}{how_to_start}. It works only with its former {listed(recovery.lacks, 6)}."
-    elif recovery.machine and not recovery.machine.product.files.is_tested:
+    elif recovery.machine and not recovery.machine.application.files.is_tested:
         yield f"Start {named(first)}{how_to_start}. Check its log, because it may need more than an archive has."
     else:
         yield f"Start {named(first)}{how_to_start}. It leads within seconds."
@@ -104,7 +106,7 @@ def _starting(recovery: Recovery, command: str) -> Iterator[str]:
         for moved in recovered.moved:
             if moved.id != first.id:
                 yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
-    yield from recovery.product.steps_for_others(recovered)
+    yield from recovery.application.steps_for_others(recovered)
     if recovery.is_drill:  # the logs of their copies have the old members, whom they would ask for votes
         yield f"Start {named(*others)} only on a network without a route to the other cluster."
     else:
@@ -116,7 +118,7 @@ def _about_the_lost(recovery: Recovery) -> Iterator[str]:
     lost = [member for member in recovery.lost if member.address not in answers.foreign]
     if not lost:
         return
-    names = recovery.for_the_product.named(*lost)
+    names = recovery.for_the_application.named(*lost)
     they_start = plural(len(lost), "it starts", "they start")
     if recovery.is_apart:
         yield f"If this is a drill, leave {names} untouched. If not, move that data away before {they_start} again."
@@ -129,10 +131,10 @@ def _about_the_lost(recovery: Recovery) -> Iterator[str]:
 
 
 def _growing(recovery: Recovery) -> Iterator[str]:
-    product = recovery.product
+    application = recovery.application
     first, *others = recovery.kept
     is_bare = recovery.target.owner.kind == BARE and not recovery.target.saved
-    if product is PLAIN and is_bare:  # no program assigns the roles
+    if application is PLAIN and is_bare:  # no program assigns the roles
         here = ("dqshell", "-s", first.address)
         for member in others:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
@@ -141,7 +143,7 @@ def _growing(recovery: Recovery) -> Iterator[str]:
     else:
         # A node that joins through a stand-by waits forever, because only voters name the leader.
         how_to_add = f" in the application's usual way, and let them join through {first.address}"
-        if command := product.add_command():
-            when = f", once {product.title} lists this member as online" if product.has_heartbeats else ""
+        if command := application.add_command():
+            when = f", once {application.title} lists this member as online" if application.has_heartbeats else ""
             how_to_add = f"{when}: {command}"
         yield f"Add new nodes{how_to_add}. The application makes them voters."

@@ -16,7 +16,7 @@ from time import time
 from typing import BinaryIO, cast
 
 from .. import applications
-from ..applications import PLAIN, Product
+from ..applications import PLAIN, Application
 from ..data_directory.files import Folder
 from .database_copies import Copies
 
@@ -37,7 +37,7 @@ class SavedFile:
 class SavedMember:
     """The files of one member, and where they were."""
 
-    application: str  # as -C names it; "" for any other program
+    application_name: str  # as -C names it; "" for any other program
     address: str  # of its node; "" if it is not clustered
     root: str  # the directory that the paths of the files are relative to
     owner: str  # of the data directory
@@ -45,18 +45,19 @@ class SavedMember:
     withheld: Sequence[str]  # the paths of the secret files that it has, too
 
     @property
-    def product(self) -> Product:
-        return applications.by_name(self.application) or PLAIN
+    def application(self) -> Application:
+        return applications.by_name(self.application_name) or PLAIN
 
     @property
     def absent(self) -> list[str]:
         """The needed files that the member itself did not have."""
-        return self.product.files.absent([*self.files, *self.withheld], is_clustered=bool(self.address))
+        return self.application.files.absent([*self.files, *self.withheld], is_clustered=bool(self.address))
 
     def encode(self) -> bytes:
         import tarfile
 
-        facts = {"format": _FORMAT, **{name: getattr(self, name) for name in _TEXTS}, "withheld": self.withheld}
+        texts = self.application_name, self.address, self.root, self.owner
+        facts = {"format": _FORMAT, **dict(zip(_TEXTS, texts, strict=True)), "withheld": self.withheld}
         packed = BytesIO()
         with tarfile.open(fileobj=packed, mode="w:gz", pax_headers={"comment": json.dumps(facts)}) as tar:
             for path, file in self.files.items():
@@ -96,26 +97,26 @@ def _decode(packed: bytes) -> SavedMember:
             facts = json.loads(tar.pax_headers["comment"])
         if facts["format"] != _FORMAT:
             raise UnusableMember(f"{MEMBER}: it needs a newer dqshell")
-        application, address, root, owner = (str(facts[name]) for name in _TEXTS)
-        return SavedMember(application, address, root, owner, files, list(map(str, facts["withheld"])))
+        application_name, address, root, owner = (str(facts[name]) for name in _TEXTS)
+        return SavedMember(application_name, address, root, owner, files, list(map(str, facts["withheld"])))
     except (OSError, EOFError, zlib.error, tarfile.TarError, ValueError, KeyError, TypeError):
         raise UnusableMember(f"{MEMBER}: it is damaged") from None
 
 
-def lacking_files(product: Product, saved: SavedMember | None) -> list[str]:
+def lacking_files(application: Application, saved: SavedMember | None) -> list[str]:
     """The files of a member that an archive does not have."""
-    if saved is None or saved.product.files != product.files:
-        return product.files.absent([])
+    if saved is None or saved.application.files != application.files:
+        return application.files.absent([])
     return [*saved.absent, *saved.withheld]
 
 
-def product_in(copies: Copies) -> Product:
-    """The product that the tables of these databases suggest, for an archive that does not name one."""
+def application_in(copies: Copies) -> Application:
+    """The application that the tables of these databases suggest, for an archive that does not name one."""
     for database in sorted(applications.DATABASES):
-        if product := applications.by_tables(
+        if application := applications.by_tables(
             [name for (name,) in copies.rows(database, "SELECT name FROM sqlite_master")]
         ):
-            return product
+            return application
     return PLAIN
 
 

@@ -113,7 +113,7 @@ def _real_literal(x: float) -> str:
 
 
 def _real_expression(x: float) -> str:
-    """A REAL as a literal, or a tiny one as a product that needs no rounding."""
+    """A REAL as a literal, or a tiny one as an application that needs no rounding."""
     if 0 < abs(x) < _TINY:
         return f"{_real_literal(x / _SCALE)}*{_real_literal(_SCALE)}"
     return _real_literal(x)

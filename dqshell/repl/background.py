@@ -73,7 +73,7 @@ class Background:
             usual = session.network
             network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
             network.remembered = usual.remembered
-            network.product = usual.product
+            network.application = usual.application
             view = probe.look(session.addresses, network)
             if not self._is_ended:
                 self.console.view = view

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _QUICK = 0.1  # seconds; if an answer takes longer, sending queries in advance gains nothing
 
 
-class Application(Protocol):
+class ApplicationHints(Protocol):
     """What the interpreter knows about the application that uses the database, such as Kubernetes."""
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
@@ -54,7 +54,7 @@ class Executor:
         self,
         session: Session,
         console: Console,
-        application: Application,
+        application: ApplicationHints,
         *,
         in_script: bool,
         keep_going: bool,

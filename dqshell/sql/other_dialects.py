@@ -9,7 +9,7 @@ from ..sqltext.patterns import NO_CODE
 from ..sqltext.splitter import SplitStatement, UnreadableScript
 from ..system.shell_command import shell_command
 
-# How each product exports a table, and the arguments with which we import that.
+# How each application exports a table, and the arguments with which we import that.
 _ADVICE = {
     "MySQL": ("mysqldump --tab=DIR", "DATABASE DIR/TABLE.txt --table TABLE -f tsv"),
     "PostgreSQL": ("\\copy TABLE TO FILE", "DATABASE FILE --table TABLE -f tsv"),
@@ -57,7 +57,7 @@ class Origin:
     def __init__(self) -> None:
         self._has_begun = False  # whether there was anything but comments, or very many of them
         self._size = 0
-        self._product = ""  # according to the comments at the beginning
+        self._application = ""  # according to the comments at the beginning
         self._is_for_sqlite = False
 
     def check(self, piece: bytes, items: Sequence[object]) -> None:
@@ -75,9 +75,9 @@ class Origin:
             self._is_for_sqlite = any(re.match(_SQLITE, statement.text) for statement in statements)
         if self._is_for_sqlite:
             return
-        if self._product and re.search(_CODE[self._product], text, re.MULTILINE | re.IGNORECASE):
+        if self._application and re.search(_CODE[self._application], text, re.MULTILINE | re.IGNORECASE):
             line = statements[0].line if statements else 1
-            raise _foreign_script_error(self._product, line, is_first)
+            raise _foreign_script_error(self._application, line, is_first)
         for statement in statements:
             if (is_first and _is_of_mysql(statement.text)) or _has_escapes(statement.text):
                 raise _foreign_script_error("MySQL", statement.line, is_first)
@@ -86,7 +86,7 @@ class Origin:
         """A quick test, which nearly all pieces of a script for SQLite fail. It notes if the script has begun."""
         if self._is_for_sqlite:
             return False
-        if self._product:
+        if self._application:
             return True
         if self._has_begun:
             return b"`" in piece and (b"\\" in piece or b"0x" in piece)  # see _has_escapes
@@ -96,9 +96,9 @@ class Origin:
         return False
 
     def _read_header(self, text: str) -> str:
-        """Look for a product in the comments at the beginning. Returns the text after them."""
+        """Look for an application in the comments at the beginning. Returns the text after them."""
         end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
-        self._product = self._product or _product_with_signs(_HEADERS, text[:end])
+        self._application = self._application or _application_with_signs(_HEADERS, text[:end])
         self._size += end
         self._has_begun = end < len(text) or self._size > _LONGEST
         return text[end:]
@@ -120,23 +120,25 @@ def _has_escapes(sql: str) -> bool:
     return re.search(r"[(,]\s*0x\w\w", without_texts) is not None  # a blob for MySQL, an integer for SQLite
 
 
-def _foreign_script_error(product: str, line: int, is_first: bool) -> UnreadableScript:
+def _foreign_script_error(application: str, line: int, is_first: bool) -> UnreadableScript:
     subject = "this script is" if is_first else "the rest of this script is"
-    export, arguments = _ADVICE[product]
+    export, arguments = _ADVICE[application]
     command = shell_command("dqshell", "import", *arguments.split())
     advice = f"Create the tables manually, export their rows ({export}), and run: {command}"
-    return UnreadableScript(f"{subject} for {product}, and was not run: SQLite would misread it", line, advice)
+    return UnreadableScript(f"{subject} for {application}, and was not run: SQLite would misread it", line, advice)
 
 
-def _product_with_signs(signs: dict[str, str], text: str) -> str:
-    """The first product whose signs are in the text, or ""."""
-    return next((product for product in signs if re.search(signs[product], text, re.MULTILINE | re.IGNORECASE)), "")
+def _application_with_signs(signs: dict[str, str], text: str) -> str:
+    """The first application whose signs are in the text, or ""."""
+    return next(
+        (application for application in signs if re.search(signs[application], text, re.MULTILINE | re.IGNORECASE)), ""
+    )
 
 
 def advice_for(script: str) -> str | None:
     """Advice for a failed script that begins like this; None if it may be for SQLite."""
     header = re.match(_LEADING, script)[0]  # type: ignore[index]  # always matches
-    product = _product_with_signs(_HEADERS, header) or _product_with_signs(_SIGNS, script)
-    if product:
-        return f"This is a script for {product}, which has a different SQL. {_ADVICE[product]}"
+    application = _application_with_signs(_HEADERS, header) or _application_with_signs(_SIGNS, script)
+    if application:
+        return f"This is a script for {application}, which has a different SQL. {_ADVICE[application]}"
     return None

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from .client import Client
 
-# Some servers bear only one database, so it has the tables of all products. `models` demands this name.
+# Some servers bear only one database, so it has the tables of all applications. `models` demands this name.
 DATABASE = "controller"
 ROWS = 2000  # of the table t, a page each: more than the buffers of a socket hold, and more than a checkpoint waits for
 _OBJECTS = 300

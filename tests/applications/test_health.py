@@ -1,4 +1,4 @@
-"""`health` reads a product's tables on real nodes. tests/peers has LXD itself."""
+"""`health` reads an application's tables on real nodes. tests/peers has LXD itself."""
 
 import json
 import os
@@ -10,9 +10,9 @@ import pytest
 
 from dqshell import applications
 from dqshell.applications.facts import Listed
+from dqshell.cluster.status.application_health import judge
+from dqshell.cluster.status.application_members import Membership
 from dqshell.cluster.status.node import Node, View
-from dqshell.cluster.status.product_health import judge
-from dqshell.cluster.status.product_members import Membership
 from dqshell.driver import VOTER, Connection, Session
 from tests.certificates import make
 from tests.cli.program import within
@@ -30,7 +30,7 @@ def certificates(tmp_path_factory):
 
 
 class Tables:
-    """A database with the tables of a product, in which the members m1 to m3 agree with the cluster."""
+    """A database with the tables of an application, in which the members m1 to m3 agree with the cluster."""
 
     def __init__(self, cluster, database):
         self.addresses = cluster.addresses
@@ -134,7 +134,7 @@ def test_a_mistyped_database_is_not_created(cluster, database):
     assert within("-s", cluster.addresses[0], "--no-create", database, "SELECT 1", DQSHELL_CREATE="").code == 7
 
 
-def test_a_product_costs_two_round_trips(microcluster, monkeypatch):
+def test_an_application_costs_two_round_trips(microcluster, monkeypatch):
     connections = []
     init = Connection.__init__
     monkeypatch.setattr(Connection, "__init__", lambda self, *more: init(self, *more) or connections.append(self))
@@ -170,8 +170,8 @@ def test_the_truststore_is_held_against_the_table(tmp_path):
     for node in nodes:
         node.role = VOTER
     members = [Listed(f"m{node.id}", node.address, version={"schema": 1}) for node in nodes]
-    product = applications.by_name("microovn").here({"DQSHELL_ROOT": str(tmp_path)})
-    lacks, extra = judge(View(nodes), Membership(product, members=members)).problems
+    application = applications.by_name("microovn").here({"DQSHELL_ROOT": str(tmp_path)})
+    lacks, extra = judge(View(nodes), Membership(application, members=members)).problems
     assert lacks.startswith("truststore on this machine lacks the member m2")
     assert re.match("truststore on this machine lists old .*snap restart microovn$", extra)
 

@@ -1,4 +1,4 @@
-"""Products are recognised by their tables, and answer for their own commands."""
+"""Applications are recognised by their tables, and answer for their own commands."""
 
 import re
 import sqlite3
@@ -29,17 +29,17 @@ from tests.facts import Facts
         ("nodes books", "lxd", None),
     ],
 )
-def test_a_product_is_recognised_by_its_tables(tables, assumed, expected):
+def test_an_application_is_recognised_by_its_tables(tables, assumed, expected):
     found = applications.by_tables(tables.split(), applications.by_name(assumed))
     assert (found and found.title) == expected
 
 
 def test_only_the_heartbeat_is_noise():
-    product = applications.by_name("lxd")
-    assert product.is_noise("nodes", ["heartbeat"])
-    assert not product.is_noise("nodes", ["heartbeat", "address"])
-    assert not product.is_noise("nodes", [])
-    assert not product.is_noise("images", ["heartbeat"])
+    application = applications.by_name("lxd")
+    assert application.is_noise("nodes", ["heartbeat"])
+    assert not application.is_noise("nodes", ["heartbeat", "address"])
+    assert not application.is_noise("nodes", [])
+    assert not application.is_noise("images", ["heartbeat"])
 
 
 @pytest.mark.parametrize(
@@ -99,16 +99,16 @@ def test_the_snap_of_juju_is_found(address, transport, tmp_path):
             assert (cert.read(), key.read()) == ("ours", "secret")
 
 
-def test_the_library_knows_the_names_of_products(tmp_path, monkeypatch):
+def test_the_library_knows_the_names_of_applications(tmp_path, monkeypatch):
     lxd(tmp_path)
     monkeypatch.setenv("DQSHELL_ROOT", str(tmp_path))
     monkeypatch.delenv("LXD_DIR", raising=False)
     assert from_settings.choose("lxd", {})["servers"] == "n1.invalid:8443"
 
 
-def test_no_code_outside_the_package_names_a_product():
+def test_no_code_outside_the_package_names_an_application():
     """But for the names of transports, which are settings."""
-    names = re.compile(rf"""["']({"|".join(product.name for product in applications.ALL)}|raft_nodes)["']""")
+    names = re.compile(rf"""["']({"|".join(application.name for application in applications.ALL)}|raft_nodes)["']""")
     files = [
         path
         for path in (ROOT / "dqshell").rglob("*.py")
@@ -126,8 +126,8 @@ def test_no_code_outside_the_package_names_a_product():
     ],
 )
 def test_applications_with_their_own_commands_for_members(name, add, remove):
-    product = applications.by_name(name)
-    assert (product.add_command(), product.remove_command("m1", "m1.invalid:1", is_lost=True)) == (add, remove)
+    application = applications.by_name(name)
+    assert (application.add_command(), application.remove_command("m1", "m1.invalid:1", is_lost=True)) == (add, remove)
 
 
 def test_lxd_stops_waiting_for_a_lost_member_after_the_advised_statement():
@@ -142,15 +142,15 @@ def test_lxd_stops_waiting_for_a_lost_member_after_the_advised_statement():
 def test_a_recovery_of_microcluster_lists_each_file_that_needs_a_new_address(tmp_path):
     first, second = StoredMember(1, "new1.invalid:1", 0), StoredMember(2, "new2.invalid:1", 0)
     recovery = Recovered(str(tmp_path / "database"), [first, second], [], [first, second], {1: "m1", 2: "m2"})
-    product = applications.by_name("microovn")
-    assert list(product.steps_before_start(recovery, is_corrected=False)) == [
+    application = applications.by_name("microovn")
+    assert list(application.steps_before_start(recovery, is_corrected=False)) == [
         Facts(f"address: {first.address}", "daemon.yaml", "m1"),
         Facts(f"address: {first.address}", "truststore/m1.yaml"),
         Facts(f"address: {second.address}", "truststore/m2.yaml"),
         Facts("patch.global.sql", "UPDATE", first.address, second.address),
         Facts("If this is a copy", "/var/snap/microovn/common/state"),
     ]
-    assert list(product.steps_for_others(recovery)) == [
+    assert list(application.steps_for_others(recovery)) == [
         Facts(tmp_path / "truststore", "m2"),
         Facts(f"address: {second.address}", "daemon.yaml", "m2"),
     ]

@@ -11,8 +11,8 @@ from dqshell.cluster.maintenance import reboot_gate
 from dqshell.cluster.membership.administrator import Administrator
 from dqshell.cluster.planning.choice import best_leader
 from dqshell.cluster.planning.policy import Policy
-from dqshell.cluster.readiness import application
-from dqshell.cluster.status import product_members
+from dqshell.cluster.readiness import application as readiness
+from dqshell.cluster.status import application_members
 from dqshell.cluster.status.kept_connections import reusing_connections
 from dqshell.cluster.status.observer import Observer
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
@@ -46,7 +46,7 @@ def lxd(cluster, database, monkeypatch):
 
 def observer_for_lxd(addresses):
     network = Network()
-    network.product = applications.by_name("lxd")
+    network.application = applications.by_name("lxd")
     return Observer(Target(addresses, network), Listener())
 
 
@@ -55,7 +55,7 @@ def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(21)}, failure_domain_id = 1 WHERE name = 'm2'")
     view = observer_for_lxd(lxd.addresses).look_with_leader()
     assert [node.is_evacuated for node in view.nodes] == [True, False, False]
-    assert [node.product_state.is_offline for node in view.nodes] == [False, True, False]
+    assert [node.application_state.is_offline for node in view.nodes] == [False, True, False]
     assert [member.domain for member in view.members()] == [2, 1, 0]
 
 
@@ -80,7 +80,7 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
 def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, objection):
     def ask_for_the_first():
         network = Network()
-        network.product = applications.by_name("lxd")
+        network.application = applications.by_name("lxd")
         admin = Administrator(Target(lxd.addresses, network), Listener(), Policy())
         _, members = admin.members()
         reboot_gate.check_the_others(admin, members[0])
@@ -94,7 +94,7 @@ def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, obje
 
 def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lxd, monkeypatch):
     network = Network()
-    network.product = applications.by_name("lxd")
+    network.application = applications.by_name("lxd")
     admin = Administrator(Target(lxd.addresses, network, wait=1.0), Listener(), Policy())
     _, [node, *_] = admin.members()
     admin.weigh(node, DRAINED_WEIGHT)
@@ -117,7 +117,7 @@ def test_the_configured_threshold_decides_who_is_offline(lxd):
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(60)}")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(121)} WHERE name = 'm3'")
     view = observer_for_lxd(lxd.addresses).look_with_leader()
-    assert [node.product_state.is_offline for node in view.nodes] == [False, False, True]
+    assert [node.application_state.is_offline for node in view.nodes] == [False, False, True]
 
 
 def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_was_known(lxd, monkeypatch):
@@ -125,7 +125,7 @@ def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_w
     observer.look_with_leader()
     lxd.run("UPDATE nodes SET state = 2")
     assert not observer.look().nodes[0].is_evacuated
-    monkeypatch.setattr(product_members, "_RECENT", 0.0)
+    monkeypatch.setattr(application_members, "_RECENT", 0.0)
     assert observer.look().nodes[0].is_evacuated
     lxd.run("DROP TABLE nodes")
     assert observer.look().nodes[0].is_evacuated
@@ -133,17 +133,17 @@ def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_w
 
 def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
     network = Network()
-    network.product = applications.by_name("lxd")
+    network.application = applications.by_name("lxd")
     with reusing_connections(Target(lxd.addresses, network)) as target:
         view = Observer(target, Listener()).look_with_leader()
-        assert [len(product_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
+        assert [len(application_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
 
 
 def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
     missing = f"no-{database}"
     monkeypatch.setattr(type(applications.by_name("lxd")), "database", missing)
     view = observer_for_lxd(cluster.addresses).look_with_leader()
-    assert [node.product_state for node in view.nodes] == [None] * 3
+    assert [node.application_state for node in view.nodes] == [None] * 3
     assert not exists(missing, view.leader.address, view.leader.members, Network())
 
 
@@ -163,14 +163,14 @@ def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
 
 
 def test_heartbeats_that_stay_away_after_a_restore_are_only_a_warning(lxd, monkeypatch):
-    monkeypatch.setattr(application, "ROUNDS", 0.0)
+    monkeypatch.setattr(readiness, "ROUNDS", 0.0)
     network = Network()
-    network.product = applications.by_name("lxd")
+    network.application = applications.by_name("lxd")
     target, listener = Target(lxd.addresses, network, wait=1.0), Mock(Listener)
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)} WHERE name = 'm2'")
-    application.wait_after_restore("another", target, listener)
+    readiness.wait_after_restore("another", target, listener)
     listener.warning.assert_not_called()
-    application.wait_after_restore(lxd.database, target, listener)
+    readiness.wait_after_restore(lxd.database, target, listener)
     listener.warning.assert_called_once_with(Facts("restore is done", "m2 as offline", "dqshell health"))
 
 

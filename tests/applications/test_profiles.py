@@ -1,4 +1,4 @@
-"""Profiles find what products keep on a machine: the trees here are made as those products make them."""
+"""Profiles find what applications keep on a machine: the trees here are made as those applications make them."""
 
 from __future__ import annotations
 

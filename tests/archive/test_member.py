@@ -38,10 +38,10 @@ class Machine:
     """The files of the first member of an application, and their archive."""
 
     def __init__(self, path: Path, name: str, *tables: str) -> None:
-        product = applications.by_name(name)
+        application = applications.by_name(name)
         self.name, self.root, self.to = name, path / "root", path / "to"
-        self.home = self.root / (product.directories[-1][1:] if product else "srv/shop")
-        self.data = self.home / (product.data if product else "")
+        self.home = self.root / (application.directories[-1][1:] if application else "srv/shop")
+        self.data = self.home / (application.data if application else "")
         if name == "lxd":
             machines.lxd(self.root, addresses=ADDRESSES)
             self.local(f"CREATE TABLE config AS SELECT 'cluster.https_address' AS key, '{ONE}' AS value")
@@ -233,7 +233,9 @@ def test_a_program_of_go_dqlite_gets_its_files_and_their_owner(tmp_path: Path) -
     assert (ONE in (shop.data / "info.yaml").read_text(), TWO in (shop.data / "cluster.yaml").read_text()) == (1, 0)
 
 
-@pytest.mark.parametrize("name", [product.name for product in applications.ALL if not product.files.is_tested])
+@pytest.mark.parametrize(
+    "name", [application.name for application in applications.ALL if not application.files.is_tested]
+)
 def test_the_other_applications_get_their_files_back_without_a_promise(tmp_path: Path, name: str) -> None:
     machine = Machine(tmp_path, name)
     files = applications.by_name(name).files

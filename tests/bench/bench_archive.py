@@ -1,4 +1,4 @@
-"""The size of an archive, and the CPU time that it takes, for clusters like those of products:  ./dev bench archive
+"""The size of an archive, and the CPU time that it takes, for clusters like those of applications:  ./dev bench archive
 
 A data directory gets the pages that SQLite writes, and is archived as often as it would be. LXD's idle members write
 every 10 seconds, and Kubernetes as many as 50 times a second: leases and objects, with their old values.

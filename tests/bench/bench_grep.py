@@ -89,16 +89,16 @@ def small_rows(number: int, time: float, chance: Random) -> list[str]:
 
 _Writes = Callable[[int, float, Random], list[str]]
 
-# For each product: its schema, its transactions, the seconds between two of them, and a common text.
-_PRODUCTS: dict[str, tuple[Sequence[str], _Writes, float, str]] = {
+# For each application: its schema, its transactions, the seconds between two of them, and a common text.
+_APPLICATIONS: dict[str, tuple[Sequence[str], _Writes, float, str]] = {
     "LXD": (_LXD, lxd, 5.0, "node"),
     "Kubernetes": (KINE, kubernetes, 0.1, "registry"),
     "small rows": (_SMALL, small_rows, 1.0, "event"),
 }
 
 
-def build(path: Path, product: str, count: int) -> None:
-    schema, writes, pause, _ = _PRODUCTS[product]
+def build(path: Path, application: str, count: int) -> None:
+    schema, writes, pause, _ = _APPLICATIONS[application]
     (path / "directory").mkdir(parents=True)
     home, database, chance = Home(path / "directory"), Recorded(path / "library"), Random(1)
     database.connection.execute("PRAGMA synchronous=OFF")
@@ -118,11 +118,11 @@ def build(path: Path, product: str, count: int) -> None:
         copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
 
 
-def measure(path: Path, product: str, count: int) -> None:
+def measure(path: Path, application: str, count: int) -> None:
     if not path.exists():
         with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
-            pool.submit(build, path, product, count).result()
-    common = _PRODUCTS[product][3]
+            pool.submit(build, path, application, count).result()
+    common = _APPLICATIONS[application][3]
     for place, kind, text in (
         ("archive", "rare", "needle"),
         ("archive", "common", common),
@@ -132,7 +132,7 @@ def measure(path: Path, product: str, count: int) -> None:
         command = [PROGRAM, "history", "-q", "--directory", str(path / place), "--grep", text]
         run, first = Run(command), first_line_after(command)
         print(
-            f"{product}, {place}, {kind} text: {run.cpu:.1f} s of CPU time, {run.memory:.0f} MiB, "
+            f"{application}, {place}, {kind} text: {run.cpu:.1f} s of CPU time, {run.memory:.0f} MiB, "
             f"first line after {first:.1f} s ({size / 1e6:.0f} MB)",
             flush=True,
         )
@@ -141,8 +141,8 @@ def measure(path: Path, product: str, count: int) -> None:
 def main() -> None:
     count = int(sys.argv[1]) if sys.argv[1:] else 82_000
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
-        for product in _PRODUCTS:
-            measure(Path(sys.argv[2] if sys.argv[2:] else directory, product), product, count)
+        for application in _APPLICATIONS:
+            measure(Path(sys.argv[2] if sys.argv[2:] else directory, application), application, count)
 
 
 if __name__ == "__main__":

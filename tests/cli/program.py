@@ -30,7 +30,7 @@ COUNTING = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE
 # Far more rows than pipes and sockets hold. It has an end, because some servers must send each result to its end.
 MANY = COUNTING.replace("1000000000", "1000000")
 
-# Databases come into being without a word, and no product's cluster on this machine is found.
+# Databases come into being without a word, and no application's cluster on this machine is found.
 SETTLED = {"DQSHELL_CREATE": "true", "DQSHELL_ROOT": "/nowhere"}
 
 

@@ -366,6 +366,6 @@ def test_other_commands_open_no_second_database_where_that_does_harm(
     assert (done.code == 0, SEVERAL_DATABASES in done.stderr) == ("restore" in words,) * 2, done
 
 
-def test_restore_warns_also_of_the_name_of_a_product(fresh_cluster, warning: str, file: str) -> None:
+def test_restore_warns_also_of_the_name_of_an_application(fresh_cluster, warning: str, file: str) -> None:
     done = within("-s", fresh_cluster(1).addresses[0], "restore", file, "k8s")
     assert (done.code, done.stderr.count(SEVERAL_DATABASES)) == (0, bool(warning)), done

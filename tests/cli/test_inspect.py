@@ -85,7 +85,7 @@ def test_an_archive_and_a_parent(home: Home, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("product", "place"),
+    ("application", "place"),
     [
         ("microk8s", "var/snap/microk8s/current/var/kubernetes/backend"),
         ("lxd", "var/snap/lxd/common/lxd/database/global"),
@@ -93,11 +93,11 @@ def test_an_archive_and_a_parent(home: Home, tmp_path: Path) -> None:
         ("juju", "var/lib/juju/dqlite"),
     ],
 )
-def test_a_product_is_found_by_its_name(tmp_path: Path, product: str, place: str) -> None:
+def test_an_application_is_found_by_its_name(tmp_path: Path, application: str, place: str) -> None:
     path = tmp_path / place
     path.mkdir(parents=True)
     Home(path).closed(1, 3)
-    done = within("-C", product, "inspect", "-f", "json", DQSHELL_ROOT=str(tmp_path))
+    done = within("-C", application, "inspect", "-f", "json", DQSHELL_ROOT=str(tmp_path))
     assert [one["directory"] for one in json.loads(done.stdout)] == [str(path)]
 
 

@@ -207,7 +207,7 @@ def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.mark.usefixtures("no_route_out")
-def test_an_undo_that_fails_after_the_exchange_says_so_and_restores_the_files_of_the_product(
+def test_an_undo_that_fails_after_the_exchange_says_so_and_restores_the_files_of_the_application(
     single_home: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: str) -> None:
@@ -216,7 +216,9 @@ def test_an_undo_that_fails_after_the_exchange_says_so_and_restores_the_files_of
     home = str(shutil.copytree(single_home, tmp_path / "data"))
     assert within("recover", home, "--keep", "1", "--force", "--yes").code == 0
     restored = []
-    monkeypatch.setattr("dqshell.applications.Product.restore_files", lambda _self, path, _mark: restored.append(path))
+    monkeypatch.setattr(
+        "dqshell.applications.Application.restore_files", lambda _self, path, _mark: restored.append(path)
+    )
     monkeypatch.setattr("os.rename", fail)
     done = within("recover", "--undo", home, "--yes")
     assert done.code == 1

@@ -379,7 +379,7 @@ def test_a_write_transaction_may_end_before_the_leadership_moves(site: Site) -> 
 
 
 @slow
-def test_a_change_of_roles_that_a_product_has_disturbed_is_planned_again(
+def test_a_change_of_roles_that_an_application_has_disturbed_is_planned_again(
     fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site = Site(fresh_cluster(3, STEADY_LATENCY_MS, 1), tmp_path)

@@ -62,7 +62,7 @@ def test_the_files_of_the_application_go_before_addresses(tmp_path, name, path, 
     machines.microcluster(tmp_path)
     machines.write(tmp_path, path, text)
     view = view_of(HERE, ELSEWHERE)
-    view.product = applications.by_name(name).here({"DQSHELL_ROOT": str(tmp_path)})
+    view.application = applications.by_name(name).here({"DQSHELL_ROOT": str(tmp_path)})
     assert view.find("self").address == ELSEWHERE
     view.nodes.pop()
     assert refusal(view) == Facts(ELSEWHERE, "not a node of this cluster")

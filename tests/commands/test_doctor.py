@@ -66,7 +66,7 @@ def test_a_configuration_with_a_mistake_is_bad_and_its_line_is_told(tmp_path: Pa
     assert code == 6
 
 
-def test_the_products_on_this_machine_are_named(tmp_path: Path) -> None:
+def test_the_applications_on_this_machine_are_named(tmp_path: Path) -> None:
     assert findings(DQSHELL_ROOT=str(tmp_path))[0]["profiles"] == ("ok", "none")
     juju = tmp_path / "var/lib/juju/dqlite/cluster.yaml"
     juju.parent.mkdir(parents=True)

@@ -29,7 +29,7 @@ NOT_OPTIONS_OF_COMMANDS = (
     "kube.verdict._clear_text",  # of kubectl
     "kube.verdict._compaction",  # of k8s-dqlite
     "kube.verdict._crowds",  # of kubectl and the API server
-    "products.",  # of their own commands
+    "applications.",  # of their own commands
     "render.settings.",  # of .mode and -f
     "sql.other_dialects._ADVICE",  # of the import that it writes
 )

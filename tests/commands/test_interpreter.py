@@ -379,16 +379,16 @@ def test_a_write_that_may_be_cut_off_is_not_run(shell: Shell) -> None:
 
 
 @pytest.mark.parametrize(
-    ("script", "product"),
+    ("script", "application"),
     [
         ("\nREPLACE INTO `t` VALUES (b'1');\n", "MySQL"),
         ("\\restrict TOKEN\n", "PostgreSQL"),
         ("CREATE TABLE [dbo].[t]([id] [int] IDENTITY(1,1))\nGO\n", "SQL Server"),
     ],
 )
-def test_a_script_for_another_database_is_named(script: str, product: str, shell: Shell) -> None:
+def test_a_script_for_another_database_is_named(script: str, application: str, shell: Shell) -> None:
     shell.run(script)
-    assert shell.errors == Facts("hint", f"script for {product}")
+    assert shell.errors == Facts("hint", f"script for {application}")
 
 
 def test_nothing_of_a_dump_of_mysql_is_run(shell: Shell) -> None:

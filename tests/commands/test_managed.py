@@ -1,4 +1,4 @@
-"""What a product takes back is refused, or said beforehand. tests/peers has LXD itself."""
+"""What an application takes back is refused, or said beforehand. tests/peers has LXD itself."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ def lxd(cluster: Sandbox) -> Iterator[Target]:
         for number, address in enumerate(_ADDRESSES, 1):
             session.run("INSERT INTO nodes VALUES (?, ?, ?)", (number, f"m {number}", address))
         network = Network()
-        network.product = applications.by_name("lxd")
+        network.application = applications.by_name("lxd")
         yield Target(cluster.addresses, network)
         session.run("DROP TABLE nodes")
         session.run("DROP TABLE nodes_roles")
 
 
-def test_the_command_of_the_product_is_named(lxd: Target) -> None:
+def test_the_command_of_the_application_is_named(lxd: Target) -> None:
     with pytest.raises(Refused) as caught:
         Operator(console(), lxd).check("remove", _ADDRESSES[1])
     assert "lxc cluster remove 'm 2'" in str(caught.value.advice)

@@ -16,7 +16,7 @@ from dqshell.system.shell_command import GIVEN, PROGRAMS, Sudo
 from tests.commands.hints import PACKAGE
 
 _MAKERS = ("shell_command", "exact_command", "remote_command")
-_TOOLS = tuple(product.tool for product in applications.ALL)
+_TOOLS = tuple(application.tool for application in applications.ALL)
 _AS_TEXT = re.compile(
     rf"(?:^|`|: |\n +|&& |\| |\b(?:[Rr]un|[Uu]se|[Tt]ype) )(?:sudo|{'|'.join(PROGRAMS + _TOOLS)}) "
     r"(?!out |could |for )"  # "find out" begins a sentence
@@ -39,7 +39,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "applications/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
     "recovery/recovery_steps.py": "next_steps",
     "recovery/new_machine.py": "steps",  # the step before them leads to that machine
-    "applications/product.py": "steps_for_lost",
+    "applications/application.py": "steps_for_lost",
     "recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
 }
 
@@ -66,7 +66,7 @@ def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[tuple[str
             elif not is_in_function:
                 yield first, "make the command when the message is made"
         case ast.FunctionDef(name) if _names_no_machine(node):
-            yield name, "say on which machine to run the command, as Product.how_to_run does"
+            yield name, "say on which machine to run the command, as Application.how_to_run does"
     for child in ast.iter_child_nodes(node):
         yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
 
@@ -89,19 +89,19 @@ def test_no_command_in_a_message_bypasses_the_rules() -> None:
         'f"{self.tool} cluster list"',
         'START = shell_command("snap", "start", "lxd")',
         'lambda: shell_command("umount", path)',
-        'def cure(): return f"Run: {product.service(home).restart}"',
+        'def cure(): return f"Run: {application.service(home).restart}"',
     ],
 )
 def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
 
 
-@pytest.mark.parametrize("product", applications.ALL, ids=lambda product: product.name)
-def test_all_commands_of_an_application_get_sudo(product: applications.Product) -> None:
+@pytest.mark.parametrize("application", applications.ALL, ids=lambda application: application.name)
+def test_all_commands_of_an_application_get_sudo(application: applications.Application) -> None:
     with GIVEN:
         GIVEN.sudo = lambda: Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))
-        commands = [line for home in product.directories for line in vars(product.service(home)).values()]
-        commands += [product.add_command(), product.restore_command("m1"), product.recover_command("")]
-        commands.append(product.remove_command("m1", "m1.invalid:1", is_lost=True))
+        commands = [line for home in application.directories for line in vars(application.service(home)).values()]
+        commands += [application.add_command(), application.restore_command("m1"), application.recover_command("")]
+        commands.append(application.remove_command("m1", "m1.invalid:1", is_lost=True))
     for command in filter(None, commands):
         assert all(part.startswith(("sudo ", "juju ")) for part in re.split("; | && ", command)), command

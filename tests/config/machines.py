@@ -1,4 +1,4 @@
-"""Root file systems as products make them, for profiles to look at (through DQSHELL_ROOT)."""
+"""Root file systems as applications make them, for profiles to look at (through DQSHELL_ROOT)."""
 
 from __future__ import annotations
 

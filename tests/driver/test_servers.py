@@ -14,8 +14,8 @@ from tests.conftest import ROOT, server_version
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
-# The release that each product runs (December 2026).
-PRODUCTS = {
+# The release that each application runs (December 2026).
+APPLICATIONS = {
     "Debian 12": "1.11.1",
     "Debian 13": "1.18.1",
     "Debian testing": "1.18.7",
@@ -65,8 +65,10 @@ def test_the_manual_has_the_same_releases() -> None:
     overview, _, _ = (ROOT / "docs/internals/servers.md").read_text("utf-8").partition("\n## ")
     rows = [line.split(" | ") for line in overview.splitlines()]
     cells = [(row[0].strip("| "), row[1].strip("| ")) for row in rows if len(row) > 1]
-    assert {product: release.split()[0] for product, release in cells if product in PRODUCTS} == PRODUCTS
+    assert {
+        application: release.split()[0] for application, release in cells if application in APPLICATIONS
+    } == APPLICATIONS
     told = [releases for releases, _ in cells if releases[-1:].isdigit() or releases.endswith(" on")]
     spans = {str(difference) for difference in DIFFERENCES.values()}
     assert len(told) > 5
-    assert set(told) - set(PRODUCTS) <= spans
+    assert set(told) - set(APPLICATIONS) <= spans

@@ -31,7 +31,7 @@ class Memory(Table):
         super().__init__(lambda sql, params: self.connection.execute(sql, params).fetchall(), OLD_PAIR)
         self.statements = []  # for each of ours that has written something, its keys
         self.before_statement = lambda: None
-        network = SimpleNamespace(product=PLAIN)
+        network = SimpleNamespace(application=PLAIN)
         self.kine = Kine(SimpleNamespace(run=self._answer, is_missing=lambda: False, network=network))
 
     def __del__(self):

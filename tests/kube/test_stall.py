@@ -163,7 +163,7 @@ def test_a_new_pod_that_nobody_looks_at(settled: File, rows: list[dict[str, Any]
     assert found(settled) == (Facts("watch has stalled", program, "pods shop/new") if program else "")
 
 
-def test_the_cure_has_the_services_of_the_product(settled: File) -> None:
+def test_the_cure_has_the_services_of_the_application(settled: File) -> None:
     settled.put(workload(2, 1))
     renew(settled, 10, 100)
     stall = stall_of(lambda sql, *params: settled.run(sql, params), applications.by_name("microk8s"))

@@ -1,4 +1,4 @@
-"""What is left to do for each product."""
+"""What is left to do for each application."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_the_profile_finds_the_directory(tmp_path: Path) -> None:
 
 
 def lxd_member(root: Path, path: str, role: int = 0) -> Path:
-    """The data directory of LXD's member "one", with the product's own database beside it."""
+    """The data directory of LXD's member "one", with the application's own database beside it."""
     directory = data(root, path)
     with closing(sqlite3.connect(directory.parent / "local.db")) as local:
         local.executescript(f"""

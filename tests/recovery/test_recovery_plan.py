@@ -37,9 +37,9 @@ def home(id, directory=None, *, shown=None, is_packed=False, kind=BARE):
     return Home("" if is_packed else f"/{shown}", shown, directory or log(10), Owner(kind, id), id)
 
 
-def plan(*homes, keep=(1,), moves=None, product=None, library=""):
+def plan(*homes, keep=(1,), moves=None, application=None, library=""):
     moves = {address(id): new for id, new in (moves or {}).items()}
-    return recovery.plan(homes, [address(id) for id in keep], moves, product, lambda: library)
+    return recovery.plan(homes, [address(id) for id in keep], moves, application, lambda: library)
 
 
 def member(id, role, at=None):
@@ -115,7 +115,7 @@ def test_members_may_exchange_their_addresses():
 
 
 def test_lost_members_stay_as_spares_only_for_an_application_that_removes_them():
-    found = plan(home(1), keep=(1, 3), product="microceph")
+    found = plan(home(1), keep=(1, 3), application="microceph")
     assert found.after == (member(1, VOTER), member(3, STANDBY), member(2, SPARE))
     assert ([one.id for one in found.kept], [one.id for one in found.lost]) == ([1, 3], [2])
 
@@ -126,7 +126,7 @@ def test_lost_members_stay_as_spares_only_for_an_application_that_removes_them()
         ([home(1)], {"keep": (1, 1)}, ["twice"]),
         ([home(1)], {"moves": {2: NEW}}, [address(2)]),
         ([home(1)], {"keep": (1, 2), "moves": {1: address(2)}}, [address(2)]),
-        ([home(1)], {"moves": {1: address(2)}, "product": "microceph"}, [address(2)]),
+        ([home(1)], {"moves": {1: address(2)}, "application": "microceph"}, [address(2)]),
         ([home(2)], {}, []),
         ([home(2, kind=APP)], {}, []),
         ([home(7)], {}, []),
@@ -168,8 +168,8 @@ def test_a_directory_in_an_archive_has_no_node_that_could_run(monkeypatch):
 
 
 def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
-    assert plan(home(1), product="lxd").dangers == []
-    assert plan(home(1), product="lxd", moves={1: NEW}).dangers == [Facts("LXD")]
+    assert plan(home(1), application="lxd").dangers == []
+    assert plan(home(1), application="lxd", moves={1: NEW}).dangers == [Facts("LXD")]
 
 
 @pytest.mark.parametrize(
@@ -184,7 +184,7 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
     ],
 )
 def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, obstacles):
-    found = plan(home(1, log(10, flaw)), product="microk8s", library=library)
+    found = plan(home(1, log(10, flaw)), application="microk8s", library=library)
     assert found.obstacles == list(map(Facts, obstacles))
     for text in "\n".join(found.lines()), "\n".join(next_steps(found)):
         assert all(obstacle in text for obstacle in found.obstacles)
@@ -230,10 +230,10 @@ def test_the_other_nodes_of_an_app_must_learn_of_new_addresses(kind, keep, moves
 
 
 def test_the_steps_of_an_application_concern_only_the_nodes_that_there_are():
-    alone = list(next_steps(plan(home(1), product="lxd")))
+    alone = list(next_steps(plan(home(1), application="lxd")))
     assert (sum(step == Facts("Start") for step in alone), Facts("dqshell", "add") in alone) == (1, False)
     assert Facts("truststore", address(2)) in next_steps(
-        plan(home(1), keep=(1, 2), moves={1: NEW}, product="microceph")
+        plan(home(1), keep=(1, 2), moves={1: NEW}, application="microceph")
     )
 
 
@@ -241,14 +241,14 @@ def test_the_plan_says_nothing_that_does_not_apply():
     whole = plan(home(1), home(2, log(0)), keep=(1, 2, 3))
     assert whole.lines()[: -len(whole.losses)] == [Facts("dir1"), Facts("dir2"), Facts(address(3)), Facts("dir1")]
     assert ("0" in whole.lines()[1], whole.lines()[3].count("dir1")) == (False, 1)
-    for product, has_spares in ("microceph", True), ("lxd", False):
-        assert (Facts(address(3), "spares") in plan(home(1), product=product).lines()) == has_spares
+    for application, has_spares in ("microceph", True), ("lxd", False):
+        assert (Facts(address(3), "spares") in plan(home(1), application=application).lines()) == has_spares
 
 
 def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_win():
     source, other = home(1, log(11)), home(2)
     source.names, other.names = {1: "new"}, {1: "old", 2: "two"}
-    assert plan(source, other).for_the_product.names == {1: "new", 2: "two"}
+    assert plan(source, other).for_the_application.names == {1: "new", 2: "two"}
 
 
 def test_the_library_is_not_loaded_for_an_ordinary_snapshot():

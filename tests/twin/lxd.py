@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from tests.aftermath.check import Damage
 
 from .application import in_background
-from .lxd_cluster import INCUS, LXD, Cluster, Member, Product, running
+from .lxd_cluster import INCUS, LXD, Application, Cluster, Member, running
 from .scene import Dqshell, Scene
 
 if TYPE_CHECKING:
@@ -85,21 +85,21 @@ ACTS = [rolling_restart, drain]
 
 
 def scenes() -> Iterator[Scene]:
-    for product, size, pace, act in combinations((LXD, INCUS), (2, 3, 4, 5), PACES, ACTS):
-        name = f"{product.name}/{size}/{pace}/{act.__name__.replace('_', '-')}"
-        yield Scene(name, partial(_play, product, size, PACES[pace], act))
+    for application, size, pace, act in combinations((LXD, INCUS), (2, 3, 4, 5), PACES, ACTS):
+        name = f"{application.name}/{size}/{pace}/{act.__name__.replace('_', '-')}"
+        yield Scene(name, partial(_play, application, size, PACES[pace], act))
 
 
 def _play(
-    product: Product,
+    application: Application,
     size: int,
     pace: Pace,
     act: Callable[[Cluster, Pace, Dqshell | None], None],
     dqshell: Dqshell | None,
 ) -> None:
-    with running(product, size, pace.offline_after) as cluster:
+    with running(application, size, pace.offline_after) as cluster:
         if dqshell:
-            dqshell.variables.update(cluster.first.variables, DQSHELL_CLUSTER=product.name)
+            dqshell.variables.update(cluster.first.variables, DQSHELL_CLUSTER=application.name)
         with in_background(cluster.keep_writing):
             act(cluster, pace, dqshell)
         time.sleep(pace.verdict_after)

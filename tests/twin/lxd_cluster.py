@@ -30,7 +30,7 @@ _PATIENCE = 120.0  # seconds for each step
 
 
 @dataclass(frozen=True)
-class Product:
+class Application:
     name: str  # as after dqshell -C
     daemon: str
     client: str
@@ -38,23 +38,23 @@ class Product:
     variable: str  # names a member's directory
 
 
-LXD = Product("lxd", "lxd", "lxc", ("lxd", "init"), "LXD_DIR")
-INCUS = Product("incus", "incusd", "incus", ("incus", "admin", "init"), "INCUS_DIR")
+LXD = Application("lxd", "lxd", "lxc", ("lxd", "init"), "LXD_DIR")
+INCUS = Application("incus", "incusd", "incus", ("incus", "admin", "init"), "INCUS_DIR")
 
 
 class Member:
-    def __init__(self, product: Product, home: Path, address: str) -> None:
-        self.product = product
+    def __init__(self, application: Application, home: Path, address: str) -> None:
+        self.application = application
         self.home = home
         self.name = home.name
         self.address = address
-        self.variables = {product.variable: str(home)}
+        self.variables = {application.variable: str(home)}
         home.mkdir()
         self.start()
 
     def start(self) -> None:
         # What it mounts goes away with it. In a session of its own, it gets its own share of a busy machine.
-        words = ["setsid", "unshare", "--mount", self.product.daemon]
+        words = ["setsid", "unshare", "--mount", self.application.daemon]
         self.process = start_process(words, self.home.with_suffix(".log"), **self.variables)
 
     def stop(self) -> None:
@@ -84,7 +84,7 @@ class Member:
         return answer["Results"][0]["rows"]
 
     def client(self, line: str) -> str:
-        return self.run(self.product.client, *line.split())
+        return self.run(self.application.client, *line.split())
 
     def run(self, *words: str, input: str = "") -> str:
         env = {**os.environ, **self.variables, "HOME": str(self.home.parent)}
@@ -114,7 +114,7 @@ class Cluster:
         for member in self.members[1:]:
             token = first.client(f"cluster add -q {member.name}").split()[-1]
             preseed = {"cluster": {"enabled": True, "server_address": member.address, "cluster_token": token}}
-            member.run(*member.product.init, "--preseed", input=json.dumps(preseed))
+            member.run(*member.application.init, "--preseed", input=json.dumps(preseed))
         for member in self.members:
             first.client(f"storage create pool dir --target {member.name}")
         first.client("storage create pool dir")
@@ -179,13 +179,13 @@ class Cluster:
 
 
 @contextmanager
-def running(product: Product, size: int, offline_after: int) -> Iterator[Cluster]:
+def running(application: Application, size: int, offline_after: int) -> Iterator[Cluster]:
     """A cluster that calls a member offline after so many seconds without a heartbeat. Skips the test if it cannot."""
     demand_lxd()
-    if not shutil.which(product.daemon):
-        pytest.skip(f"{product.daemon} is not on PATH")
+    if not shutil.which(application.daemon):
+        pytest.skip(f"{application.daemon} is not on PATH")
     with TemporaryDirectory(prefix="dqshell-twin-", dir=place_in_memory()) as top, reserved_ports() as port:
-        members = [Member(product, Path(top, f"m{n}"), f"127.0.0.{20 + n}:{port}") for n in range(1, size + 1)]
+        members = [Member(application, Path(top, f"m{n}"), f"127.0.0.{20 + n}:{port}") for n in range(1, size + 1)]
         try:
             cluster = Cluster(members)
             try:

@@ -102,8 +102,8 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
     if node not in view.voters:
         role = f"a {node.role_name}" if node.role_name else "not a member"
         advice = "Make it a voter first."
-        if view.product is not None:
-            advice = f"{view.product.title} chooses the voters. Name one of them, or no node."
+        if view.application is not None:
+            advice = f"{view.application.title} chooses the voters. Name one of them, or no node."
         raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
     if not node.is_online:
         silence = view.absent([node]).about_silence()

@@ -18,7 +18,7 @@ from ...system.shell_command import shell_command
 from ...wording import listed
 from ..membership.administrator import Administrator, still_present
 from ..readiness.application import ROUNDS
-from ..status import product_members
+from ..status import application_members
 from ..status.quorum import Member
 from .drain import perhaps_shutting_down
 
@@ -48,7 +48,7 @@ def check_once_marked(admin: Administrator, node: Member) -> None:
         if node.silent:
             advice = f"{node.how_to_get_back} Or drain it without --strict."
         raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
-    if not any(one.product_state and one.product_state.heartbeat for one in admin.view.nodes):
+    if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
         return
     planned_for = _positions(admin)
     _wait_for_heartbeats(admin, node)
@@ -76,17 +76,17 @@ def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
         if deadline.has_passed:
             why = f"no heartbeat of {listed(sorted(unheard))} was seen within {waited:.0f} s"
             raise _refusal(node, why, "Try again later. --wait allows more time.")
-        members = product_members.ask(admin.view, admin.target.network).members
+        members = application_members.ask(admin.view, admin.target.network).members
         unheard -= {member.address for member in members if member.silence is not None and member.silence < waited}
 
 
 def _objections(admin: Administrator, node: Member) -> Iterator[str]:
     members = admin.known_members()
     doubts = perhaps_shutting_down(members)
-    states = {one.address: one.product_state for one in admin.view.nodes}
-    product = admin.view.product
-    if product is not None and product.has_member_states and not any(states.values()):
-        yield f"the members' states in {product.title} cannot be read"
+    states = {one.address: one.application_state for one in admin.view.nodes}
+    application = admin.view.application
+    if application is not None and application.has_member_states and not any(states.values()):
+        yield f"the members' states in {application.title} cannot be read"
     for other in members:
         if other.id == node.id:
             continue

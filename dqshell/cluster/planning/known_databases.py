@@ -44,9 +44,9 @@ def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
 def _vouched_for(view: View, network: Network, policy: Policy) -> list[str]:
     assert view.leader is not None
     names = [] if policy.databases is None else policy.databases.surely_there(view.leader.members)
-    product = network.product
-    if product is not None and network.transport == product.transport:  # its own server has let us in
-        return list(dict.fromkeys([product.database, *names]))
+    application = network.application
+    if application is not None and network.transport == application.transport:  # its own server has let us in
+        return list(dict.fromkeys([application.database, *names]))
     return names
 
 

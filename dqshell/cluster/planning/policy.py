@@ -38,7 +38,7 @@ class Policy:
     awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)
     needs_proof: bool = False
-    _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the product for names takes a query
+    _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the application for names takes a query
 
     def members(self, view: View) -> list[Member]:
         """The members of the view, each with how well it suits as a leader, and with who chooses its role."""
@@ -48,8 +48,8 @@ class Policy:
             member.changed(
                 avoided=self._why_avoided(nodes[member.address], view),
                 preference=places.get(member.address, NOT_PREFERRED),
-                is_managed=view.product is not None,
-                keeps_role=view.product is not None and view.product.keeps_role,
+                is_managed=view.application is not None,
+                keeps_role=view.application is not None and view.application.keeps_role,
             )
             for member in view.members()
         ]

@@ -10,7 +10,7 @@ from ...errors import Cancelled, Error, TimedOut
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import listed
-from ..status import product_members
+from ..status import application_members
 from ..status.node import View
 from ..status.observer import Observer
 from ..status.target import Target
@@ -40,32 +40,34 @@ def wait_after_restore(database: str, target: Target, listener: Listener) -> Non
 
     The restore is done, so whatever ends this wait is only a warning.
     """
-    product = target.network.product
-    if product is None or not product.has_heartbeats or database != product.database:
+    application = target.network.application
+    if application is None or not application.has_heartbeats or database != application.database:
         return
     try:
         view = Observer(target, listener).look_with_leader()
         wait_until_online([node.address for node in view.nodes if node.is_online], target, listener)
     except Error as error:
-        listener.warning(f"the restore is done, but {product.title} may not work yet: {error.message}. {error.advice}")
+        listener.warning(
+            f"the restore is done, but {application.title} may not work yet: {error.message}. {error.advice}"
+        )
     except Cancelled:
-        listener.warning(f"the restore is done, but {product.title} may not work until its next heartbeat")
+        listener.warning(f"the restore is done, but {application.title} may not work until its next heartbeat")
 
 
 def _wait(target: Target, listener: Listener, addresses: Collection[str], must_be_new: bool) -> None:
-    product = target.network.product
-    if product is None or not product.has_heartbeats:
+    application = target.network.application
+    if application is None or not application.has_heartbeats:
         return
     observer = _observer(target, listener, max(target.wait, ROUNDS))
     while True:
         view = observer.look_with_leader()
         waited = observer.countdown.elapsed
-        found = product_members.ask(view, target.network)
+        found = application_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
         if _waits_for_upgrade(found.members):
-            problem = f"{product.title} serves no requests on an upgraded member until all are upgraded"
+            problem = f"{application.title} serves no requests on an upgraded member until all are upgraded"
         elif offline := [member.name for member in members if _is_offline(member)]:
-            what = f"{product.title} counts {listed(offline)} as offline"
+            what = f"{application.title} counts {listed(offline)} as offline"
             if not _keep_waiting(observer, what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
                 raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
@@ -74,11 +76,17 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             unheard = must_be_new and any((member.silence or 0.0) > waited for member in members)
             problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
             may_pass = unheard or not found.tables  # without tables, the leader has not answered
-            if may_pass and waited < ROUNDS and _keep_waiting(observer, f"waiting for a heartbeat of {product.title}"):
+            if (
+                may_pass
+                and waited < ROUNDS
+                and _keep_waiting(observer, f"waiting for a heartbeat of {application.title}")
+            ):
                 continue
         listener.waiting("")
         if problem and must_be_new:
-            listener.warning(f"not checked: whether {product.title} is back on {listed(list(addresses))}: {problem}")
+            listener.warning(
+                f"not checked: whether {application.title} is back on {listed(list(addresses))}: {problem}"
+            )
         return
 
 
@@ -95,13 +103,13 @@ def _waits_for_upgrade(members: Sequence[Listed]) -> bool:
 
 def wait_for_voters(target: Target, listener: Listener) -> None:
     """Give the application time to replace a voter that it has demoted. Raises NoLeader."""
-    product = target.network.product
-    if product is None:
+    application = target.network.application
+    if application is None:
         return
     observer = _observer(target, listener, ROUNDS)
     while _lacks_voters(observer.look_with_leader()):
-        if not _keep_waiting(observer, f"waiting for {product.title} to choose another voter"):
-            listener.warning(f"{product.title} has not chosen another voter within {ROUNDS:g} s")
+        if not _keep_waiting(observer, f"waiting for {application.title} to choose another voter"):
+            listener.warning(f"{application.title} has not chosen another voter within {ROUNDS:g} s")
             return
 
 

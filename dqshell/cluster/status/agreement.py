@@ -108,10 +108,10 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
         return f"belongs to another cluster: {others}"
     if not any(member.address == node.address for member in node.members):
         return _is_not_listed(node, view)
-    if view.product is None or not view.product.takes_in_again:
+    if view.application is None or not view.application.takes_in_again:
         return "thinks it is a member, but was removed: stop it, and delete its data"
-    remove = view.product.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
-    return f"was removed, but {view.product.title} will add it again. To remove it permanently, {remove}"
+    remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
+    return f"was removed, but {view.application.title} will add it again. To remove it permanently, {remove}"
 
 
 def _is_not_listed(node: Node, view: View) -> str:

@@ -62,7 +62,7 @@ class Health:
         self._warnings = [remark for remark in _warnings(view, listed) if remark.text not in told]
 
     def add(self, problems: Sequence[str], warnings: Sequence[str], names: Mapping[str, str]) -> None:
-        """Add what was found in other ways. `names`: the product's names for the nodes, by address."""
+        """Add what was found in other ways. `names`: the application's names for the nodes, by address."""
         self._problems += map(Remark, problems)
         self._warnings += map(Remark, warnings)
         self._names = names
@@ -264,7 +264,7 @@ def for_a_majority(view: View) -> str:
     spares = [node.address for node in view.nodes if node.role == SPARE]
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
         return view.absent(view.voters).how_to_get_back(remaining, spares)
-    from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all products
+    from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     return f"form a new cluster, because too many voters have lost their data: {how_to_recover(remaining, spares)}"
 
@@ -308,7 +308,7 @@ def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Remark]:
 
 
 def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Remark]:
-    domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the product tells
+    domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the application tells
     if len(voters) > 1 and len(domains) == 1 and None not in domains:
         yield Remark(f"all voters are in the same failure domain, {voters[0].domain_name}")
 

@@ -7,7 +7,7 @@ accepts only names that are whole, and the beginning of an id where an accident 
     an address, or a port with its colon       :9002            yes         yes
     an id, decimal or hexadecimal              17, 0x11         yes         yes
     the number of a node in a sandbox          2                yes         yes
-    the product's name for the node            m2               yes         yes
+    the application's name for the node            m2               yes         yes
     a host, with or without its domain         10.0.0.2, db2    yes         yes
     a long enough beginning of a generated id  2dc1             yes         yes
     any beginning of an address or an id       10.0.0, 2        no          yes
@@ -45,11 +45,11 @@ _Node = TypeVar("_Node", bound=Nameable)
 
 
 def named_by(
-    word: str, nodes: Sequence[_Node], product_names: Callable[[], Mapping[str, str]], lenient: bool
+    word: str, nodes: Sequence[_Node], application_names: Callable[[], Mapping[str, str]], lenient: bool
 ) -> list[_Node]:
     """The nodes that fit the word, by the first line of the table above that any node fits.
 
-    `product_names` returns them by address. It may have to ask the leader, so it is called only if it is needed.
+    `application_names` returns them by address. It may have to ask the leader, so it is called only if it is needed.
     """
     word = word.lower()
     if not word.removeprefix("0x"):
@@ -60,7 +60,7 @@ def named_by(
     if found:
         return found
 
-    names = {address: name.lower() for address, name in product_names().items()}
+    names = {address: name.lower() for address, name in application_names().items()}
     found = [node for node in nodes if names.get(node.address) == word]
     if not found:
         found = [node for node in nodes if word in _hosts(node)]
@@ -119,12 +119,12 @@ def _has_generated_id(node: Nameable) -> bool:
     return node.id is not None and node.id >= _SMALLEST_GENERATED_ID
 
 
-def _by_beginning_of_id(word: str, nodes: Sequence[_Node], product_names: Sequence[str]) -> list[_Node]:
+def _by_beginning_of_id(word: str, nodes: Sequence[_Node], application_names: Sequence[str]) -> list[_Node]:
     fewest = _FEWEST_DIGITS if word.isdecimal() else _FEWEST_HEX_DIGITS
     if len(word.removeprefix("0x")) < fewest:
         return []
     # Words such as "db1" and "9001" are valid beginnings of ids, too, but were hardly meant so.
-    is_part_of_a_name = _begins_any(word, product_names) or any(_begins_any(word, _hosts(node)) for node in nodes)
+    is_part_of_a_name = _begins_any(word, application_names) or any(_begins_any(word, _hosts(node)) for node in nodes)
     is_a_port = any(f":{word}" in _exact_names(node) for node in nodes)
     if is_a_port or (is_part_of_a_name and not word.isdecimal()):
         return []

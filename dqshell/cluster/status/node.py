@@ -22,7 +22,7 @@ from .quorum import DRAINED_WEIGHT, Member, majority
 from .this_machine import configured_address, is_on_this_machine
 
 if TYPE_CHECKING:
-    from ...applications import Product
+    from ...applications import Application
     from ...applications.facts import MemberState
     from ...data_directory.configuration import StoredMember
     from .drain_marker import DrainMarker
@@ -44,7 +44,7 @@ class Node:
     members           its own list of members
     certificate_days  how long its certificate is valid; None without one
     restart_mark      what a client has noted on it, besides the weight
-    product_state     what the product's tables say about it; None if they were not read, or do not list it
+    application_state     what the application's tables say about it; None if they were not read, or do not list it
     drain_marker      who has drained it and when; None if nobody has since its last start
     release           the releases of dqlite that it may run; None if it was not asked, or did not tell
     """
@@ -64,7 +64,7 @@ class Node:
     members: list[ServerInfo] = field(default_factory=list)
     certificate_days: float | None = None
     restart_mark: RestartMark | None = None
-    product_state: MemberState | None = None
+    application_state: MemberState | None = None
     drain_marker: DrainMarker | None = None
     release: Releases | None = None
 
@@ -75,21 +75,21 @@ class Node:
 
     @property
     def is_evacuated(self) -> bool:
-        """Whether the product has moved its workloads away, usually because its machine is about to go down."""
-        return self.product_state is not None and self.product_state.is_evacuated
+        """Whether the application has moved its workloads away, usually because its machine is about to go down."""
+        return self.application_state is not None and self.application_state.is_evacuated
 
     @property
     def domain(self) -> int | None:
-        """The failure domain that counts: the product's, if it keeps one. LXD's nodes all answer 0 themselves."""
-        if self.product_state is not None and self.product_state.failure_domain is not None:
-            return self.product_state.failure_domain.id
+        """The failure domain that counts: the application's, if it keeps one. LXD's nodes all answer 0 themselves."""
+        if self.application_state is not None and self.application_state.failure_domain is not None:
+            return self.application_state.failure_domain.id
         return self.failure_domain
 
     @property
     def domain_name(self) -> str:
         """That failure domain as users know it."""
-        if self.product_state is not None and self.product_state.failure_domain is not None:
-            return self.product_state.failure_domain.name
+        if self.application_state is not None and self.application_state.failure_domain is not None:
+            return self.application_state.failure_domain.name
         return str(self.failure_domain)
 
     @property
@@ -130,15 +130,15 @@ class Node:
 class View:
     """The cluster as its nodes describe it at one moment. Members come first, in the order of the leader's list.
 
-    `authority`: the node whose list is used: the leader, or else the node that most lists have as a voter. `product`:
-    what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for that. `via`: the
-    tunnels through which they were asked.
+    `authority`: the node whose list is used: the leader, or else the node that most lists have as a voter.
+    `application`: what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for
+    that. `via`: the tunnels through which they were asked.
     """
 
     def __init__(self, nodes: Sequence[Node], authority: Node | None = None) -> None:
         self.nodes = list(nodes)
         self.authority = authority
-        self.product: Product | None = None
+        self.application: Application | None = None
         self.names: Callable[[], Mapping[str, str]] = dict
         self.via = Via()
 
@@ -302,8 +302,9 @@ class View:
         return self.find(wanted, lenient=not is_whole)
 
     def on_this_machine(self) -> list[Node]:
-        """The member that the product's files here name. If they name none, those with an address of this machine."""
-        if address := configured_address(self.product):
+        """The member that the application's files here name. If they name none, those with an address of this
+        machine."""
+        if address := configured_address(self.application):
             return [node for node in self._listed_at(address) if not self._is_cloned_here(node)]
         # The address of a member behind a tunnel belongs to another network, even if this machine has it, too.
         direct = [node for node in self._listed if node.address not in self.via.routes]
@@ -313,7 +314,9 @@ class View:
         return [node for node in self._listed if address in (node.address, node.listed_as)]
 
     def _is_cloned_here(self, node: Node) -> bool:
-        return self.product is not None and self.runs_elsewhere(node, self.product.data_directory(self.product.home))
+        return self.application is not None and self.runs_elsewhere(
+            node, self.application.data_directory(self.application.home)
+        )
 
     def runs_elsewhere(self, node: Node, directory: str) -> bool:
         """Whether `directory` is only a copy of this node's. That cannot be told if it is down, or behind a tunnel."""
@@ -328,7 +331,7 @@ class View:
             return found[0]
         if found:
             problem = "matches more than one node, because all of these are on this machine"
-        elif address := configured_address(self.product):
+        elif address := configured_address(self.application):
             problem = f"is {address} by the application's files, which is not a node of this cluster"
             if self._listed_at(address):
                 raise InterfaceError(
@@ -368,7 +371,7 @@ def find_member(
     *,
     lenient: bool = False,
 ) -> str:
-    """The address of the member that `wanted` names (see View.find). `names`: the product's, by id. Raises
+    """The address of the member that `wanted` names (see View.find). `names`: the application's, by id. Raises
     InterfaceError."""
     view = View([Node(member.address, member.id) for member in members])
     view.names = lambda: {node.address: (names or {}).get(node.id or 0, "") for node in view.nodes}

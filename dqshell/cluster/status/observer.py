@@ -37,15 +37,15 @@ class Observer:
         self._members: list[str] = []  # the addresses that `glance` has last seen in a leader's list
 
     def look(self) -> View:
-        """The cluster as plans need it: with what the product's tables say about each node. Never fails."""
+        """The cluster as plans need it: with what the application's tables say about each node. Never fails."""
         target = self._target
         view = self._ask(min(target.network.timeout, _STEP), _once_voters_answered)
         if late := [address for address in self._awaited if address in target.silence]:
             for address in late:
                 del target.silence[address]
             view = self._ask()
-        if view.product is not None and view.product.has_member_states:
-            from .product_members import add_states, recent_members  # only the clusters of products need it
+        if view.application is not None and view.application.has_member_states:
+            from .application_members import add_states, recent_members  # only the clusters of applications need it
 
             add_states(view, recent_members(view, target))
         return view

@@ -106,9 +106,9 @@ def look(
         # The remembered addresses may belong to another cluster by now.
         if wider.authority is not None and is_same(servers, others, wider.authority.members):
             view = wider
-    view.product = network.product
+    view.application = network.application
     view.via = network.via
-    if network.product is not None:
+    if network.application is not None:
         view.names = cache(partial(_names, view, network))
     if listener is not None:
         listener.detail(f"asked all nodes: {'; '.join(view.report())}")
@@ -123,12 +123,12 @@ def ask_nodes(
     wait_rule: WaitRule | None,
     with_releases: bool = False,
 ) -> View:
-    """As `look`, but without what the network knows: its product, its tunnels, and remembered members."""
+    """As `look`, but without what the network knows: its application, its tunnels, and remembered members."""
     return _merged(_Round(network, timeout, silence, wait_rule, with_releases).answers(addresses))
 
 
 def _names(view: View, network: Network) -> dict[str, str]:
-    from .product_members import ask, names_in  # only the clusters of products need it
+    from .application_members import ask, names_in  # only the clusters of applications need it
 
     return names_in(view, ask(view, network))
 
@@ -236,7 +236,7 @@ def once_heard(wanted: str, lenient: bool) -> WaitRule:
         try:
             address = find_member(leader.members, wanted, lenient=lenient)
         except InterfaceError:
-            return None  # it may be the product's name for a node, which only the whole view tells
+            return None  # it may be the application's name for a node, which only the whole view tells
         return 0.0 if any(node.address == address for node in heard) else None
 
     return wait_rule

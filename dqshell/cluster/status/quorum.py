@@ -36,7 +36,7 @@ class Member:
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
     preference     its place among the preferred leaders, from 0
     is_managed     its application chooses the roles, as all that we know do
-    keeps_role     its application would not learn of a role that we give it (see Product.keeps_role)
+    keeps_role     its application would not learn of a role that we give it (see Application.keeps_role)
     """
 
     id: int

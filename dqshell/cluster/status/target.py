@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from ...system.deadline import Deadline
 
 
-class ProductList:
-    """A product's own list of members, and when it was last asked for (by `monotonic`); None if never."""
+class ApplicationList:
+    """An application's own list of members, and when it was last asked for (by `monotonic`); None if never."""
 
     def __init__(self) -> None:
         self.members: Sequence[Listed] = ()
@@ -30,7 +30,7 @@ class Target:
     listed        addresses by id, if they come from a cluster.yaml
     silence       nodes that have not answered this command; see probe.py
     cut_off       voters that do not name the leader, with the time that each has to hear of it
-    product_list  the product's own list of members, as this command has last read it; see Observer.look
+    application_list  the application's own list of members, as this command has last read it; see Observer.look
     """
 
     def __init__(
@@ -42,7 +42,7 @@ class Target:
         self.listed = listed or {}
         self.silence: dict[str, Any] = {}
         self.cut_off: dict[str, Deadline] = {}
-        self.product_list = ProductList()
+        self.application_list = ApplicationList()
 
     @classmethod
     def of(cls, session: Session) -> Target:
@@ -54,7 +54,7 @@ class Target:
         same = Target(list(dict.fromkeys(addresses)), self.network, self.wait, self.listed)
         same.silence = self.silence
         same.cut_off = self.cut_off
-        same.product_list = self.product_list
+        same.application_list = self.application_list
         return same
 
     @property

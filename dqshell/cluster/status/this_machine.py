@@ -10,16 +10,17 @@ from ...driver.transport.dial import split_address
 from ...errors import ConfigurationError
 
 if TYPE_CHECKING:
-    from ...applications import Product
+    from ...applications import Application
 
 
-def configured_address(product: Product | None) -> str:
-    """The address that the product's files on this machine give its node; "" if they do not tell, or were not used."""
-    if product is None or not product.home:
+def configured_address(application: Application | None) -> str:
+    """The address that the application's files on this machine give its node; "" if they do not tell, or were not
+    used."""
+    if application is None or not application.home:
         return ""
-    from ...applications.own_node import address_here  # only the clusters of products need it
+    from ...applications.own_node import address_here  # only the clusters of applications need it
 
-    return address_here(product)
+    return address_here(application)
 
 
 def is_on_this_machine(address: str) -> bool:

@@ -127,9 +127,9 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
         return
     text = f"no other node can become a voter in place of {node.address}"
     skipped = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
-    product = operator.target.network.product
-    if product is not None and any(one.role != VOTER and one.online for one in plan.before):
-        text = f"{node.address} keeps its vote until {product.title} gives it to another member"
+    application = operator.target.network.application
+    if application is not None and any(one.role != VOTER and one.online for one in plan.before):
+        text = f"{node.address} keeps its vote until {application.title} gives it to another member"
     elif skipped:
         text += f" ({listed(skipped)}, which was drained, is skipped)"
     if meanwhile.works:
@@ -143,11 +143,11 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
 
 def _warn_of_offline_members(operator: Operator, node: Member) -> None:
     """The quorum does not depend on what the application counts, but its workloads may."""
-    product = operator.target.network.product
+    application = operator.target.network.application
     for other in operator.view.nodes:
-        is_offline = other.product_state is not None and other.product_state.is_offline
-        if product is not None and is_offline and other.is_online and other.id != node.id:
-            operator.console.warning(f"{product.title} counts {other.address} as offline. Wait until it is back")
+        is_offline = other.application_state is not None and other.application_state.is_offline
+        if application is not None and is_offline and other.is_online and other.id != node.id:
+            operator.console.warning(f"{application.title} counts {other.address} as offline. Wait until it is back")
 
 
 def _warn_of_uncertain_voters(operator: Operator, plan: Plan) -> list[str]:

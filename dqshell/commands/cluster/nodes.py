@@ -169,7 +169,7 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
     """
-    from ...monitoring import examination, health_check  # the other commands here do without the products
+    from ...monitoring import examination, health_check  # the other commands here do without the applications
 
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
@@ -184,7 +184,7 @@ def health(
             advice = shell_command("dqshell", "health", "--write", "DATABASE")
             raise ConfigurationError("--write needs a database that exists", advice=advice)
     else:
-        request.product_database = database
+        request.application_database = database
     if prove and call.readonly:
         raise Refused("--prove refused: it moves the leadership, and this session is read-only")
     try:

@@ -206,8 +206,8 @@ def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) 
     restart = "the command restarts it" if rolling.options.command else "you restart it"
     back = "back, and the command of --ready succeeds" if rolling.options.ready else "back"
     operator.tell(f"each node is drained, {restart}, and it is undrained when it is {back}")
-    if product := operator.target.network.product:
-        operator.tell(f"{product.title} chooses the voters itself, so the later steps may change")
+    if application := operator.target.network.application:
+        operator.tell(f"{application.title} chooses the voters itself, so the later steps may change")
     for remark in (*_about_the_cost(operator, rolling), *_about_the_limits(operator, rolling, no_proof)):
         operator.tell(remark)
 

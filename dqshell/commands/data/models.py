@@ -36,17 +36,17 @@ def models(call: Call, *, query: str | None) -> Result | ExitCode:
     """
     if query is not None and not Statement(query).reads:
         raise Refused("--query takes a statement that only reads", advice="To change a model, open it by its name.")
-    chosen = call.target.network.product
-    product = keeper(chosen, [call.database or ""])
-    if product is None:
+    chosen = call.target.network.application
+    application = keeper(chosen, [call.database or ""])
+    if application is None:
         keepers = [known for known in applications.ALL if known.model_tables]
         names = " or ".join(f"-C {known.name}" for known in keepers)
         databases = " or ".join(known.database for known in keepers)
         advice = f"Use {names}, or the database {databases}."
         raise InterfaceError("this cluster is not known to have models", advice=advice)
-    all_models = of_cluster(product, call.target, call.console)
+    all_models = of_cluster(application, call.target, call.console)
     if not all_models:
-        raise Error(f"{product.database} has no models, or lists them in a way that dqshell does not know")
+        raise Error(f"{application.database} has no models, or lists them in a way that dqshell does not know")
     if query is None:
         return Result.table(
             ("name", "owner", "database"), [(model.name, model.owner, model.database) for model in all_models]

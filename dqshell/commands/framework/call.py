@@ -13,7 +13,7 @@ from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
 from ...driver import Limits
 from ...driver.routing.cluster_cache import Databases, Remembered
-from ...driver.routing.from_settings import credentials, idle_limit, network_of, product_of, select, usable
+from ...driver.routing.from_settings import application_of, credentials, idle_limit, network_of, select, usable
 from ...driver.routing.lost_locks import LostLocks
 from ...driver.routing.network import SILENCE
 from ...errors import ConfigurationError, InterfaceError, Refused
@@ -204,7 +204,7 @@ class Call:
                 console.tell("notice", told, shown=True)  # shown even with --quiet
             for notice in notices:
                 console.notice(notice)
-        network.product = product_of(chosen, self.environment.variables)
+        network.application = application_of(chosen, self.environment.variables)
         network.remembered = Remembered(settings.remembered())
         network.lost_locks = LostLocks(settings.lost_locks())
         return Target(network.via.as_members(addresses), network, chosen.seconds("wait"), servers.listed)
@@ -257,15 +257,15 @@ class Call:
         return policy
 
     @property
-    def product(self) -> str | None:
+    def application(self) -> str | None:
         """The name that -C or its variable gives, for commands that read data directories."""
         return self.values["cluster"] or self.environment.variables.get(settings.NAME) or None
 
     def data_directories(self) -> list[str]:
-        """Those of the product on this machine that -C names."""
+        """Those of the application on this machine that -C names."""
         from ...applications import data_directories
 
-        return data_directories(self.environment.variables, self.product)
+        return data_directories(self.environment.variables, self.application)
 
     def database_named(self, word: str) -> str:
         """The database that an argument stands for: itself, unless it is the name of a model. Raises Error.
@@ -274,23 +274,23 @@ class Call:
         """
         values = self.values
         # Not every command has these options.
-        cluster = self.product if "cluster" in values else None
+        cluster = self.application if "cluster" in values else None
         directory = values.get("directory")
         if not isinstance(directory, str):
             directory = None
-        if not (cluster or directory):  # only these tell that it is a product with models
+        if not (cluster or directory):  # only these tell that it is an application with models
             return word
         if is_to_be_run(word) or values.get("verify"):  # the argument is SQL, or the file that `backup` verifies
             return word
         from . import models
 
-        product = models.keeper_of(word, cluster, directory)
-        if product is None:
+        application = models.keeper_of(word, cluster, directory)
+        if application is None:
             return word
         console = early_console(self.environment, values)  # the command has not chosen its own yet
         if directory or values.get("at") or "servers" not in values:
-            return models.in_directory(word, product, directory or self.data_directories()[0], console)
-        return models.in_cluster(word, product, self.target, console)
+            return models.in_directory(word, application, directory or self.data_directories()[0], console)
+        return models.in_cluster(word, application, self.target, console)
 
     def leadership_moved(self) -> None:
         """Say that this command has moved the leadership, for the session of a prompt."""

@@ -25,7 +25,7 @@ _CHOOSING = (
     settings.CONFIG,
     settings.NAME,
     *(key.variable for key in CLUSTER.values() if key.variable),
-    *(product.variable for product in applications.ALL if product.variable),
+    *(application.variable for application in applications.ALL if application.variable),
     "DQSHELL_ROOT",
     "DQSHELL_LIBDQLITE",
     "XDG_CONFIG_HOME",
@@ -48,8 +48,10 @@ def typed_sudo(variables: Mapping[str, str]) -> Sudo | None:
         kept["HOME"] = variables["HOME"]
     secrets = [f"--preserve-env={name}" for name, value in kept.items() if not can_be_shown(value)]
     assignments = [f"{name}={value}" for name, value in kept.items() if can_be_shown(value)]
-    of_products = [f"{one.variable}={kept[one.variable]}" for one in applications.ALL if one.variable in kept]
-    return Sudo(as_user, for_tools=("sudo", *of_products), dqshell=(*as_user, *secrets, *assignments, *_this_program()))
+    of_applications = [f"{one.variable}={kept[one.variable]}" for one in applications.ALL if one.variable in kept]
+    return Sudo(
+        as_user, for_tools=("sudo", *of_applications), dqshell=(*as_user, *secrets, *assignments, *_this_program())
+    )
 
 
 def _account() -> tuple[str, str]:

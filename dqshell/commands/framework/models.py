@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ... import applications
-from ...applications import Product
-from ...cluster.status.product_members import tables_of, tables_sql
+from ...applications import Application
+from ...cluster.status.application_members import tables_of, tables_sql
 from ...cluster.status.target import Target
 from ...driver import Session
 from ...errors import InterfaceError
@@ -30,72 +30,72 @@ class Model:
         return f"{self.owner}/{self.name}" if self.owner else self.name
 
 
-def keeper(product: Product | None, databases: Sequence[str] = ()) -> Product | None:
-    """The product that has models: this one, or else one whose own database is among these."""
-    if product:
-        candidates = [product]
+def keeper(application: Application | None, databases: Sequence[str] = ()) -> Application | None:
+    """The application that has models: this one, or else one whose own database is among these."""
+    if application:
+        candidates = [application]
     else:
         candidates = [known for known in applications.ALL if known.database in databases]
     return next((candidate for candidate in candidates if candidate.model_tables), None)
 
 
-def read(product: Product, session: Session) -> list[Model]:
-    """The models, from a session on the product's own database. Empty if its tables are unknown. Raises Error."""
-    sql = product.models_sql(tables_of(session.run(tables_sql(product.model_tables)).fetchall()))
+def read(application: Application, session: Session) -> list[Model]:
+    """The models, from a session on the application's own database. Empty if its tables are unknown. Raises Error."""
+    sql = application.models_sql(tables_of(session.run(tables_sql(application.model_tables)).fetchall()))
     if not sql:
         return []
     rows = session.run(sql).fetchall()
     return [Model(str(owner or ""), str(name), str(database)) for owner, name, database in rows]
 
 
-def of_cluster(product: Product, target: Target, console: Console) -> list[Model]:
+def of_cluster(application: Application, target: Target, console: Console) -> list[Model]:
     """The models of a running cluster. Raises Error."""
-    with target.session(product.database, console, readonly=True, create=True) as session:
-        return read(product, session)
+    with target.session(application.database, console, readonly=True, create=True) as session:
+        return read(application, session)
 
 
-def keeper_of(name: str, cluster: str | None, directory: str | None) -> Product | None:
-    """The product of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
-    product = applications.by_name(cluster)
-    if product is None and directory:
-        product = applications.by_path(applications.PLAIN, directory)
-    if product is not None and product.model_tables and _may_be_model(name, product):
-        return product
+def keeper_of(name: str, cluster: str | None, directory: str | None) -> Application | None:
+    """The application of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
+    application = applications.by_name(cluster)
+    if application is None and directory:
+        application = applications.by_path(applications.PLAIN, directory)
+    if application is not None and application.model_tables and _may_be_model(name, application):
+        return application
     return None
 
 
-def in_cluster(name: str, product: Product, target: Target, console: Console) -> str:
+def in_cluster(name: str, application: Application, target: Target, console: Console) -> str:
     """The database of the model with this name; or the name itself. Raises Error."""
-    return _choose(name, of_cluster(product, target, console), console)
+    return _choose(name, of_cluster(application, target, console), console)
 
 
 def for_session(name: str, session: Session, console: Console) -> str:
     """The database that `.use NAME` means: that of the model with this name, or the name itself. Raises Error."""
-    product = keeper(session.network.product, [session.database, *session.known_databases])
-    if product is None or not _may_be_model(name, product):
+    application = keeper(session.network.application, [session.database, *session.known_databases])
+    if application is None or not _may_be_model(name, application):
         return name
-    return in_cluster(name, product, Target.of(session), console)
+    return in_cluster(name, application, Target.of(session), console)
 
 
-def in_directory(name: str, product: Product, directory: str, console: Console) -> str:
+def in_directory(name: str, application: Application, directory: str, console: Console) -> str:
     """The database of the model with this name, by the newest data in a directory; or the name itself."""
     from ...history.log import open_newest
     from ...history.opened import open_moment, session_on
-    from ...recovery.data_places import find_data  # only the clusters of one product need these
+    from ...recovery.data_places import find_data  # only the clusters of one application need these
 
     with find_data([directory]) as places, open_newest(places) as log:
         databases = list(log.databases())
-        if name in databases or product.database not in databases:
+        if name in databases or application.database not in databases:
             return name
         with (
-            open_moment(log, product.database, log.last, "models") as node,
-            session_on(node, product.database, console) as session,
+            open_moment(log, application.database, log.last, "models") as node,
+            session_on(node, application.database, console) as session,
         ):
-            return _choose(name, read(product, session), console)
+            return _choose(name, read(application, session), console)
 
 
-def _may_be_model(name: str, product: Product) -> bool:
-    return name != product.database and not _UUID.fullmatch(name)
+def _may_be_model(name: str, application: Application) -> bool:
+    return name != application.database and not _UUID.fullmatch(name)
 
 
 def _choose(name: str, models: Sequence[Model], console: Console) -> str:

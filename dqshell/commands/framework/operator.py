@@ -1,6 +1,6 @@
 """Share the steps of all changes to the cluster: show the plan, confirm or refuse it, carry it out, report.
 
-Refuse or mention what the cluster's product takes back, or would be broken by.
+Refuse or mention what the cluster's application takes back, or would be broken by.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from ...output.console import Console
 from .result import Result, Row
 
 if TYPE_CHECKING:
-    from ...applications import Product
-    from ...cluster.status.product_members import Membership
+    from ...applications import Application
+    from ...cluster.status.application_members import Membership
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
@@ -179,60 +179,60 @@ class Operator(Administrator):
             self.console.warning(f"it is done, but the state of the cluster is not known: {error.message}")
             return None
 
-    # Clusters that a product manages.
+    # Clusters that an application manages.
 
     def check(self, change: str, address: str) -> None:
-        """Raise Refused if the product would take this change of a member back, or be broken by it. `change`: add,
+        """Raise Refused if the application would take this change of a member back, or be broken by it. `change`: add,
         remove or assign."""
-        product = self.target.network.product
-        if product is None or not product.manages or self.force:
+        application = self.target.network.application
+        if application is None or not application.manages or self.force:
             return
         if change == "add":
-            advice = f"Instead, {product.how_to_run(product.add_command())}"
-            raise _taken_back(product, "prepares new members itself", advice)
+            advice = f"Instead, {application.how_to_run(application.add_command())}"
+            raise _taken_back(application, "prepares new members itself", advice)
         if change == "assign":
             why = f"chooses the voters itself, and would change {address} back within seconds"
-            raise _taken_back(product, why, product.about_roles())
-        self._check_removal(address, product)
+            raise _taken_back(application, why, application.about_roles())
+        self._check_removal(address, application)
 
-    def _check_removal(self, address: str, assumed: Product) -> None:
+    def _check_removal(self, address: str, assumed: Application) -> None:
         found = self._membership()
-        product = found.product or assumed
+        application = found.application or assumed
         listed = found.at(address)
         if found.members and listed is None:
             return  # only dqlite knows it
         why = f"would keep {address} in its own list, and may then refuse new members"
-        if product.takes_in_again:
+        if application.takes_in_again:
             why = f"would take {address} in again within seconds"
         name = listed.name if listed else ""
         is_lost = any(node.address == address and not node.is_online for node in self.view.nodes)
-        raise _taken_back(product, why, f"Instead, {product.how_to_remove(name, address, is_lost)}")
+        raise _taken_back(application, why, f"Instead, {application.how_to_remove(name, address, is_lost)}")
 
     def warn_of_unknown_vote(self, address: str) -> None:
-        """For a member that has got its vote from us, in a product that keeps a copy of the role."""
-        product = self.target.network.product
-        assert product is not None
+        """For a member that has got its vote from us, in an application that keeps a copy of the role."""
+        application = self.target.network.application
+        assert application is not None
         self.console.warning(
-            f"{product.title} on {address} does not learn of a vote that dqshell gives it. Restart it before it leads, "
-            "or all members go offline"
+            f"{application.title} on {address} does not learn of a vote that dqshell gives it. Restart it before it "
+            "leads, or all members go offline"
         )
 
     def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
-        """Say which of these new roles, by address, the product takes away again because of its own roles."""
+        """Say which of these new roles, by address, the application takes away again because of its own roles."""
         new = [address for address, role in roles if role != SPARE]
-        product = self.target.network.product
-        if not new or product is None or not product.has_roles:
+        application = self.target.network.application
+        if not new or application is None or not application.has_roles:
             return
         found = self._membership()
-        if found.product and (why := found.product.demotes(found.members, new)):
-            self.console.notice(f"{found.product.title} will take this back within seconds: {why}")
+        if found.application and (why := found.application.demotes(found.members, new)):
+            self.console.notice(f"{found.application.title} will take this back within seconds: {why}")
 
     def _membership(self) -> Membership:
-        from ...cluster.status import product_members  # all products take long to import, and Tab needs none
+        from ...cluster.status import application_members  # all applications take long to import, and Tab needs none
 
         if not self.view.nodes:
             self.survey()
-        return product_members.ask(self.view, self.target.network)
+        return application_members.ask(self.view, self.target.network)
 
 
 def _state(members: Members) -> Row:
@@ -247,8 +247,8 @@ def _state(members: Members) -> Row:
     }
 
 
-def _taken_back(product: Product, why: str, advice: str) -> Refused:
-    return Refused(f"not done: {product.title} {why}", advice=f"{advice}\n  --force does it anyway.")
+def _taken_back(application: Application, why: str, advice: str) -> Refused:
+    return Refused(f"not done: {application.title} {why}", advice=f"{advice}\n  --force does it anyway.")
 
 
 def policy_of(chosen: ChosenSettings | None, console: Console, databases: Databases) -> Policy:

@@ -127,7 +127,7 @@ def _archive_regularly(
     while True:
         next_run = Deadline(every)
         try:
-            state = _directory_state(directory, call.product)
+            state = _directory_state(directory, call.application)
             if state is None or state != seen:
                 _describe(console, to, form, _archive(call, directory, to, age, every))
                 seen = state
@@ -169,7 +169,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
             if keep is not None:
                 for note in remove_old(store, oldest, keep):
                     console.notice(note)
-        _keep_member(console, LiveMember(place.path, call.product), to, call.values["with_keys"])
+        _keep_member(console, LiveMember(place.path, call.application), to, call.values["with_keys"])
     note_run(to)
     return copied
 
@@ -332,25 +332,27 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
         saved = read_member(path)
     except UnusableMember as error:
         problems.texts.append(f"{error}; the next run writes it again")
-    product = by_name(saved.application if saved else None) or by_name(call.product) or problems.product
-    if saved is None and product is PLAIN:
+    application = (
+        by_name(saved.application_name if saved else None) or by_name(call.application) or problems.application
+    )
+    if saved is None and application is PLAIN:
         return None
-    lacks = lacking_files(product, saved)
+    lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
-    if not lacks and product is not PLAIN and address and problems.addresses and address not in problems.addresses:
+    if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
     if lacks:
-        call.console.warning(f"{product.title} cannot be brought back from {path} alone: it lacks {listed(lacks)}")
+        call.console.warning(f"{application.title} cannot be brought back from {path} alone: it lacks {listed(lacks)}")
         advice = "Archive a member with -C and --with-keys, or save these files elsewhere."
         call.console.tell("hint", advice, shown=True)
     elif not problems.texts:
         member = f"the member {address}" if address else "its server"
-        if product.files.is_tested:
-            call.tell(f"{path}: {product.title} can be brought back, with the files of {member}")
+        if application.files.is_tested:
+            call.tell(f"{path}: {application.title} can be brought back, with the files of {member}")
         else:
-            call.tell(f"{path}: it has the files of {member}; whether {product.title} comes back was never tested")
-        call.tell(f"{path}: not included: {product.files.elsewhere}")
-    return {"name": product.name or None, "member": address or None, "lacks": lacks}
+            call.tell(f"{path}: it has the files of {member}; whether {application.title} comes back was never tested")
+        call.tell(f"{path}: not included: {application.files.elsewhere}")
+    return {"name": application.name or None, "member": address or None, "lacks": lacks}
 
 
 def _read_duration(text: str) -> float:

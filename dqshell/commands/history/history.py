@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from ...applications import Product, by_name
+from ...applications import Application, by_name
 from ...config.schema import number
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...history.changes import UNKNOWN, UNREADABLE
@@ -19,7 +19,7 @@ from ...history.history import HistoryEntry
 from ...history.lines import masked, step_lines
 from ...history.log import Log, open_rest
 from ...history.reach import reach_of
-from ...history.selection import HiddenEntries, Selection, product_of, tables_at_end
+from ...history.selection import HiddenEntries, Selection, application_of, tables_at_end
 from ...history.times import MINUTES_OR_MONTHS
 from ...output.console import Console
 from ...recovery.data_places import find_data
@@ -138,7 +138,7 @@ def _list_changes(
         is_damaged = log.loss or log.follows_damage
         if not is_damaged:
             _check_log(log, database, directory)
-        caveats = _Caveats(log, hides_secrets, by_name(call.product))
+        caveats = _Caveats(log, hides_secrets, by_name(call.application))
         steps = caveats.watch(selected)
         if summary:
             show_summary(console, steps, with_database=database is None)
@@ -197,7 +197,7 @@ def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
     """Say which entries the list does not show, although they may matter."""
     if left_out.noise:
         entries = _name_entries(left_out.noise)
-        console.notice(f"{left_out.product}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
+        console.notice(f"{left_out.application}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
     if left_out.unknown:
         console.notice(f"{_name_entries(left_out.unknown)} may match, too, but the node no longer has the old values")
     if near := left_out.near:
@@ -239,9 +239,9 @@ class _Caveats:
     It also masks secrets, if `hides_secrets` is true.
     """
 
-    def __init__(self, log: Log, hides_secrets: bool, product: Product | None) -> None:
+    def __init__(self, log: Log, hides_secrets: bool, application: Application | None) -> None:
         self._log = log
-        self._product = product  # the one that the user has named; before a snapshot, the tables may not tell
+        self._application = application  # the one that the user has named; before a snapshot, the tables may not tell
         self._hides_secrets = hides_secrets
         self._is_empty = True
         self._has_unknown = self._has_masked = False
@@ -261,8 +261,8 @@ class _Caveats:
                 self.transactions += 1
                 if step.event.index > committed and not self._first_doubtful:
                     self._first_doubtful = step.event.index
-            if self._hides_secrets and (product := product_of(step.tables) or self._product):
-                changes = [masked(change, product) for change in step.changes]
+            if self._hides_secrets and (application := application_of(step.tables) or self._application):
+                changes = [masked(change, application) for change in step.changes]
                 self._has_masked |= changes != list(step.changes)
                 yield replace(step, changes=changes)
             else:

@@ -9,7 +9,7 @@ from ...errors import Refused
 from ...history.changes import UPDATE, Change
 from ...history.lines import masked
 from ...history.log import open_newest
-from ...history.selection import during, is_noise, product_of
+from ...history.selection import application_of, during, is_noise
 from ...history.undo import Span, read_undone, undo, undo_with_advice
 from ...kube.guards import check_undo
 from ...recovery.data_places import find_data
@@ -39,9 +39,9 @@ def print_undo(
         undone = read_undone(log, spans, database, is_noise)
         changes = [Change(row.table, UPDATE, row.key, row.before, row.after) for row in undone.rows]
         check_undo(changes)
-        product = product_of(undone.tables) if hides_secrets else None
+        application = application_of(undone.tables) if hides_secrets else None
         # The script cannot be masked like a list, because the masks would get into the data.
-        if product and any(masked(change, product) is not change for change in changes):
+        if application and any(masked(change, application) is not change for change in changes):
             raise Refused("the SQL contains secrets", advice="Send it to a pipe or a file, or use --show-secrets.")
         if partial:
             lines = undo(log, undone, partial=True)

@@ -84,11 +84,11 @@ def chosen_source(call: Call, past: Past | None = None) -> Iterator[Source]:
 
 
 def chosen_path(call: Call) -> str | None:
-    """--directory; for --at alone, the directory of the product that -C names. Raises Error."""
+    """--directory; for --at alone, the directory of the application that -C names. Raises Error."""
     path: str | None = call.values["directory"]
     if path is not None or call.values["at"] is None:
         return path
-    if not call.product:
+    if not call.application:
         raise ConfigurationError("--at needs --directory")
     return call.data_directories()[0]
 

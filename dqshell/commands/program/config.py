@@ -1,4 +1,4 @@
-"""Show and check the configuration, and find the clusters of other products."""
+"""Show and check the configuration, and find the clusters of other applications."""
 
 from __future__ import annotations
 

@@ -167,7 +167,7 @@ def _check_configuration(call: Call) -> Finding:
 
 
 def _check_profiles(call: Call) -> Finding:
-    """The products whose clusters are on this machine."""
+    """The applications whose clusters are on this machine."""
     here, denied = applications.survey(call.environment.variables)
     names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
     if denied:

@@ -12,7 +12,7 @@ from ...driver import ROLE_NAMES
 from ...errors import ExitCode
 from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields
-from ...recovery.data_owner import owner_of, product_of
+from ...recovery.data_owner import application_of, owner_of
 from ...recovery.data_places import find_data
 from ...recovery.diagnosis import Diagnosis
 from ...recovery.inspect import Inspection, compare, has_several_voters, newest_of
@@ -51,7 +51,7 @@ def inspect(call: Call, *directories: str) -> Result:
       dqshell inspect node1 node2 node3 -f json | jq -r '.[] | select(.newest) | .directory'
     """
     paths = directories or call.data_directories()
-    console, cluster = call.console, call.product
+    console, cluster = call.console, call.application
     with find_data(paths) as places:
         inspections = []
         for place in places:
@@ -62,13 +62,13 @@ def inspect(call: Call, *directories: str) -> Result:
                 raise cannot("read", place.shown, error, sudo=True) from None
         reaches = [_reach(inspection) for inspection in inspections]
         newest = compare(inspections)
-        product = product_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
+        application = application_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
     lines: list[str] = []
     for inspection, reach in zip(inspections, reaches, strict=True):
         lines += [*_report(inspection, reach), ""]
     if len(inspections) > 1:
         lines += _describe_differences(inspections, newest)
-    if command := product.recover_command(newest.place.path):
+    if command := application.recover_command(newest.place.path):
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
     rows = list(map(_row, inspections, reaches))
     is_damaged = any(inspection.damage for inspection in inspections)

@@ -15,7 +15,7 @@ from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...recovery import recover_directory
-from ...recovery.data_owner import product_of
+from ...recovery.data_owner import application_of
 from ...recovery.data_places import DataPlace, find_data
 from ...recovery.inspect import age
 from ...recovery.losses import NOTHING_LOST
@@ -97,8 +97,8 @@ def recover(
             recover_directory.put_back(directory)
     with find_data(paths) as places:
         homes = [_read_settled_home(console, place, dry_run) for place in places]
-        _check_product(homes, call.product, force)
-        recovery = plan(homes, nodes, moves, call.product, installed_version, call.environment.variables)
+        _check_application(homes, call.application, force)
+        recovery = plan(homes, nodes, moves, call.application, installed_version, call.environment.variables)
         recovery.answers = _ask_all(call, recovery)
         _show_plan(call, recovery, dry_run, force)
         if dry_run:
@@ -114,9 +114,11 @@ def _ask_all(call: Call, recovery: Recovery) -> Answers:
 
 def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
     call.console.progress("asking the other members")
-    product = product_of(home.owner, home.directory, home.shown, call.product)
+    application = application_of(home.owner, home.directory, home.shown, call.application)
     with explained("ask", "the other members"):
-        return ask_members(members, ways_to_members(home.path, product, call.product, call.environment.variables))
+        return ask_members(
+            members, ways_to_members(home.path, application, call.application, call.environment.variables)
+        )
 
 
 def _result(recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
@@ -188,7 +190,7 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Hom
         if not dry_run:
             _put_old_back(console, home, recovered)
             console.notice(f"an interrupted undo of {place.shown} is finished now")
-            return _read_home(console, place)  # the product's files may name other members now
+            return _read_home(console, place)  # the application's files may name other members now
         return home
     last = recover_directory.unreported(place.path)
     copies = recover_directory.copies_before(place.path)
@@ -223,8 +225,8 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
-    if recovery.product is not PLAIN and not recovery.is_drill:
-        first = recovery.for_the_product.named(recovery.kept[0])
+    if recovery.application is not PLAIN and not recovery.is_drill:
+        first = recovery.for_the_application.named(recovery.kept[0])
         console.notice(f"unless a step names another machine, run its command on that of {first}")
     elif recovery.machine and (recovery.is_drill or not recovery.machine.saved) and os.stat(before).st_uid == 0:
         chown = shell_command("chown", "-R", "USER:", "--", shown)
@@ -296,15 +298,15 @@ def _nothing_to_undo(directory: str) -> InterfaceError:
 
 
 def _put_old_back(console: Console, now: Home, before: str) -> str:
-    """Restore the directory and the product's files. Returns and raises as `recover_directory.undo` does."""
+    """Restore the directory and the application's files. Returns and raises as `recover_directory.undo` does."""
 
-    def restore_product_files() -> None:
+    def restore_application_files() -> None:
         try:
             now.owner.family.restore_files(now.path, recover_directory.mark_of(before))
         except OSError as error:
             console.notice(f"the members in the application's own files could not be restored: {reason_of(error)}")
 
-    return recover_directory.undo(now.path, before, restore_product_files)
+    return recover_directory.undo(now.path, before, restore_application_files)
 
 
 def _as_named(directory: str, path: str) -> str:
@@ -339,10 +341,10 @@ def _remedy(recovery: Recovery) -> str:
         return f"If {recovery.target.shown} is a copy that no node uses, add --force."
     if recovery.running:
         risk = "--force does it anyway, but a node that runs during a recovery may lose or damage data."
-        if stop := recovery.product.service(recovery.target.path).stop:
+        if stop := recovery.application.service(recovery.target.path).stop:
             return f"Stop all nodes first, each on its machine: {stop}. {risk}"
         return f"Stop all nodes first. {risk}"
-    if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
+    if recovery.moved and (instead := recovery.application.move_objection(recovery.source.tables)[1]):
         return instead
     if any(finding.proper_name for finding in recovery.source.directory.damage):
         inspect = shell_command("dqshell", "inspect", recovery.source.shown)
@@ -350,12 +352,12 @@ def _remedy(recovery: Recovery) -> str:
     return "--force does it anyway."
 
 
-def _check_product(homes: Sequence[Home], cluster: str | None, force: bool) -> None:
-    """Raise Refused for a product that keeps its members elsewhere, too."""
+def _check_application(homes: Sequence[Home], cluster: str | None, force: bool) -> None:
+    """Raise Refused for an application that keeps its members elsewhere, too."""
     newest = max(homes, key=lambda home: age(home.directory))
-    product = product_of(newest.owner, newest.directory, newest.shown, cluster)
+    application = application_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
-    if not newest.archived and (command := product.recover_command(newest.path)):  # that cannot read an archive
+    if not newest.archived and (command := application.recover_command(newest.path)):  # that cannot read an archive
         raise Refused(problem, advice=f"Use its own command, on the machine with the newest data: {command}")
-    if not force and (advice := product.recovery_objection()):
+    if not force and (advice := application.recovery_objection()):
         raise Refused(problem, advice=advice)

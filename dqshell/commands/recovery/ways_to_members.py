@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
-from ...applications import PLAIN, Product
+from ...applications import PLAIN, Application
 from ...config import settings
 from ...config.profiles import Absent, Denied
 from ...config.schema import CLUSTER, Setting
@@ -17,14 +17,14 @@ from ...errors import ConfigurationError, Refused
 
 
 def ways_to_members(
-    directory: str, product: Product, name: str | None, variables: Mapping[str, str]
+    directory: str, application: Application, name: str | None, variables: Mapping[str, str]
 ) -> Iterator[Network]:
     """Yield the ways that may work, the likeliest first, and plain TCP last. `name`: the cluster that the user named.
 
     Settings that cannot be used are skipped, because a broken certificate must not keep anybody from a recovery.
     """
     tried = []
-    for chosen in _settings(os.path.realpath(directory), product, name, variables):
+    for chosen in _settings(os.path.realpath(directory), application, name, variables):
         way = [chosen[key] for key in ("transport", "cert", "ca", "pin", "via")]
         if any(way) and way not in tried:
             tried.append(way)
@@ -34,16 +34,16 @@ def ways_to_members(
 
 
 def _settings(
-    directory: str, product: Product, name: str | None, variables: Mapping[str, str]
+    directory: str, application: Application, name: str | None, variables: Mapping[str, str]
 ) -> Iterator[ChosenSettings]:
     with suppress(ConfigurationError):
         file = settings.load(variables) if name else None
         yield select({"cluster": name}, variables, file)  # without a name, the environment may have certificates
-    if product is not PLAIN:
+    if application is not PLAIN:
         with suppress(Absent, Denied, ConfigurationError):
-            yield _chosen(product.static | product.look(directory.removesuffix(f"/{product.data}")))
+            yield _chosen(application.static | application.look(directory.removesuffix(f"/{application.data}")))
         with suppress(Absent, Denied, ConfigurationError):  # the directory may be a copy, or an archive
-            yield _chosen(product.find(variables))
+            yield _chosen(application.find(variables))
     yield _chosen({"cert": f"{directory}/cluster.crt", "key": f"{directory}/cluster.key"})
 
 

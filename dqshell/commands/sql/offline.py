@@ -18,7 +18,7 @@ from ...history.opened import FileNode, open_file, open_moment
 from ...history.selection import during, entry_of, estimate_notice
 from ...output.console import Console
 from ...output.steps import show_steps
-from ...recovery.data_owner import is_of_this_machine, product_of, why_running
+from ...recovery.data_owner import application_of, is_of_this_machine, why_running
 from ...recovery.data_places import find_data
 from ...recovery.other_members import ask_members
 from ...recovery.packed import PackedFolder
@@ -175,10 +175,10 @@ class Offline:
 def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: Home) -> None:
     """Raise Refused if the cluster runs on other machines. The changed log could replace their newer data."""
     members = home.directory.members
-    product = product_of(home.owner, home.directory, home.shown, cluster)
+    application = application_of(home.owner, home.directory, home.shown, cluster)
     console.progress("asking the other members")
     with explained("ask", "the other members"):
-        ways = ways_to_members(home.path, product, cluster, console.environment.variables)
+        ways = ways_to_members(home.path, application, cluster, console.environment.variables)
         answers = ask_members(members, ways)
     if answers.sign_of_life:
         problem = f"the cluster is still running: {answers.sign_of_life}"

@@ -1,7 +1,7 @@
 """Know what releases of dqlite do differently, and find out which of them answers.
 
 Work-arounds refer to this table, so a release that mends something ends its work-around here. docs/internals/servers.md
-shows users the part that they notice, and the release that each product runs. The tests show each crash: a failed
+shows users the part that they notice, and the release that each application runs. The tests show each crash: a failed
 assertion or a segmentation fault ends the whole node, and the same statement then ends the next leader, too.
 
 The protocol has no version. But `identify` asks harmless questions whose answers have changed over time, and so narrows

@@ -107,7 +107,7 @@ class Absent:
 
 def _if_lost(down: Sequence[str], remaining: Sequence[str], spares: Sequence[str]) -> str:
     """The alternative to starting these voters. `remaining` are the members that answer."""
-    from .last_resort import how_to_recover  # seldom needed, and it loads all products
+    from .last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     they_are = plural(len(down), "it is", "they are")
     lost = "The last changes may be lost"

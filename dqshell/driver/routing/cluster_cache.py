@@ -100,7 +100,7 @@ class Databases:
     def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
         """Whether the cluster with these members is known to have the database.
 
-        Those of products always exist, and may be too large to copy.
+        Those of applications always exist, and may be too large to copy.
         """
         if name in self._names_seen(members):
             return True

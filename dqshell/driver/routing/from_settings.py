@@ -17,7 +17,7 @@ from ..transport.dial import check_address
 from .network import Network
 
 if TYPE_CHECKING:
-    from ...applications import Product
+    from ...applications import Application
     from ...config.merged import Configuration
 
 
@@ -51,7 +51,8 @@ def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
 
 
 def select(options: Mapping[str, object], variables: Mapping[str, str], file: Configuration | None) -> ChosenSettings:
-    """The settings for the cluster that the options choose, which may be a product's. Raises ConfigurationError."""
+    """The settings for the cluster that the options choose, which may be an application's. Raises
+    ConfigurationError."""
     if settings.named(options, variables) is None:
         return settings.cluster(options, variables, file)
     from ...applications import PROFILES
@@ -59,19 +60,20 @@ def select(options: Mapping[str, object], variables: Mapping[str, str], file: Co
     return settings.cluster(options, variables, file, PROFILES)
 
 
-def product_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Product | None:
-    """The product of the chosen cluster, by its name or its transport. It has a `home` if its files here were used."""
+def application_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Application | None:
+    """The application of the chosen cluster, by its name or its transport. It has a `home` if its files here were
+    used."""
     transport = chosen.text("transport") or "tcp"
     if chosen.name is None and transport in ("tcp", "tls"):
         return None
     from ... import applications
 
-    product = applications.by_name(chosen.name)
-    if product is None:
+    application = applications.by_name(chosen.name)
+    if application is None:
         return applications.by_transport(transport)
     if chosen.origin("servers").startswith("profile "):
-        return product.here(variables)
-    return product
+        return application.here(variables)
+    return application
 
 
 def idle_limit(chosen: ChosenSettings) -> float | None:

@@ -33,8 +33,8 @@ def how_to_recover(remaining: Collection[str], spares: Collection[str] = (), opt
         where = "on its machine" if len(kept) == 1 else f"only once, on the machine of {sources[0]}"
         return f"stop {listed(kept)}, and run `{command}` {where}"
     directories = [f"DIR{number}" for number in range(1, len(sources) + 1)]
-    product = by_name(name)
-    data = "the folder around the data directory" if product and product.beside else "the data"
+    application = by_name(name)
+    data = "the folder around the data directory" if application and application.beside else "the data"
     return (
         f"stop {listed(kept)}, and recover only once, on the machine of {sources[0]}. {directories[0]} is its data "
         f"directory. Copy {data} of {listed(sources[1:])} to that machine as {listed(directories[1:])}, and run "

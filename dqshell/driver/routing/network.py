@@ -14,7 +14,7 @@ from .cluster_cache import Remembered
 from .lost_locks import LostLocks
 
 if TYPE_CHECKING:
-    from ...applications import Product
+    from ...applications import Application
 
 __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 
@@ -22,16 +22,25 @@ __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 class Network:
     """The way to the nodes of a cluster. It connects through `dial`: plain TCP and unix sockets, or a `transport`."""
 
-    __slots__ = ("dial", "lost_locks", "product", "remembered", "timeout", "transport", "via")
+    __slots__ = ("application", "dial", "lost_locks", "remembered", "timeout", "transport", "via")
 
     def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
         self.timeout = timeout  # seconds for each step with a node
         self.dial = dial_ or dial
         self.transport = transport
-        self.product: Product | None = None  # what runs the nodes, if that is known
+        self.application: Application | None = None  # what runs the nodes, if that is known
         self.remembered: Remembered | None = None  # has other members, in case the named servers do not answer
         self.lost_locks = LostLocks()  # our own connections that nodes may still keep
         self.via = Via()  # the tunnels that `dial` uses, for hints
+
+    @property
+    def product(self) -> Application | None:
+        """An alias of `application`, which released versions had under this name."""
+        return self.application
+
+    @product.setter
+    def product(self, application: Application | None) -> None:
+        self.application = application
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""

@@ -170,7 +170,7 @@ def nobody_elected(
         if absent is not None and absent.silent:
             return f"{cause} {_as_sentence(absent.how_to_get_back())}"
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
-    from .last_resort import how_to_recover  # seldom needed, and it loads all products
+    from .last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     members = {member.address: member.role for address in up for member in lists[address]}
     spares = [address for address, role in members.items() if role == SPARE and address not in voters]

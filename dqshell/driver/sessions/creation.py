@@ -153,7 +153,7 @@ class Creation:
         assert self._link.connection is not None
         self._check_name()
         self._announce(only_if_risky=True)
-        if self._link.is_bare:  # a name that is remembered, or that of a product, was opened without a look
+        if self._link.is_bare:  # a name that is remembered, or that of an application, was opened without a look
             with Unsent(self._link.connection):
                 self._make(self._link.connection)
 

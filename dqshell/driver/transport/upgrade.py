@@ -36,7 +36,7 @@ _BY_OWN_ADDRESS = (
 
 _ADVICE = {
     403: "It requires the certificate of a cluster member: their server.crt and server.key, as --cert and --key.",
-    404: "It has no dqlite node: perhaps it belongs to no cluster, or to another product (--transport).",
+    404: "It has no dqlite node: perhaps it belongs to no cluster, or to another application (--transport).",
     426: "It requires a newer version of the protocol than this dqshell has.",
     503: "It is not ready, or asks for another version of the protocol; its own log says which.",
 }

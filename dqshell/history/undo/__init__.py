@@ -27,7 +27,7 @@ from contextlib import closing
 
 from ...system.log import Logger
 from ..log import Log, open_rest
-from ..selection import product_of
+from ..selection import application_of
 from .checks import Checks
 from .current_schema import Present, open_copy
 from .identity import Identity
@@ -68,7 +68,7 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
             len(plan.changed),
             len(plan.conflicts),
         )
-        parents = Parents(identity, present, product_of(undone.tables))
+        parents = Parents(identity, present, application_of(undone.tables))
         checks = Checks(plan, present, identity, parents, partial=partial)
         return list(UndoScript(plan, present, checks, partial=partial).lines())
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ...applications import Product
+from ...applications import Application
 from ...driver import Value
 from ..changes import Fields
 from ..clock import time_of
@@ -33,10 +33,10 @@ class Check(NamedTuple):
 class Parents:
     """Collects the checks of parent rows. Rows are named by SQL expressions, as `label` returns them."""
 
-    def __init__(self, identity: Identity, present: Present, product: Product | None) -> None:
+    def __init__(self, identity: Identity, present: Present, application: Application | None) -> None:
         self._identity = identity
         self._present = present
-        self._product = product
+        self._application = application
         self._followed: list[tuple[str, Reference, UndoneRow, int]] = []  # each with its name, and from which entry
         self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}
         self.needs: list[tuple[str, str]] = []  # the first row of a pair fails if the second does
@@ -89,7 +89,7 @@ class Parents:
             for name, value in fields.items()
             if not time_of(value)
             and not (isinstance(value, (str, bytes)) and len(value) > _LONGEST_COMPARED)
-            and not (self._product and self._product.is_secret(row.table, name, fields))
+            and not (self._application and self._application.is_secret(row.table, name, fields))
         }
 
 

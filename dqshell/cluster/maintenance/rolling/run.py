@@ -33,7 +33,7 @@ _log = Logger(__name__)
 
 _REPLANS = 3  # for each node
 _LOOKS = 3  # that a node which is back may miss
-_REBALANCE = 2.0  # seconds for a product to finish its own changes of the roles
+_REBALANCE = 2.0  # seconds for an application to finish its own changes of the roles
 
 
 class RollingRestart:
@@ -84,7 +84,8 @@ class RollingRestart:
     def _take_turn(self, node: Member, plan: Plan) -> None:
         report = self.reports[node.address]
         begun = monotonic()
-        # A product may change any role while the node is down. After an earlier drain, only its record knows the roles.
+        # An application may change any role while the node is down. After an earlier drain, only its record knows the
+        # roles.
         if not node.drained:
             self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")

@@ -1,4 +1,4 @@
-"""Define what dqshell may ask about a product. The answers here are those for a program that we do not know."""
+"""Define what dqshell may ask about an application. The answers here are those for a program that we do not know."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from ..system.shell_command import shell_command
 from .facts import Identities, Listed, Recovered, Service, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files
 
-# Names of columns and of settings whose values are secret, in every product.
+# Names of columns and of settings whose values are secret, in every application.
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
 # Columns such as secret_id only refer to a secret.
 _REFERENCE = re.compile(r"(^|_)(id|uuid|type|name)$")
 
 
 @dataclass(frozen=True)
-class Product:
-    """A program that runs dqlite. A family of products is a subclass, and overrides what it knows."""
+class Application:
+    """A program that runs dqlite. A family of applications is a subclass, and overrides what it knows."""
 
     name: str  # for -C
     title: str  # its name in messages
@@ -37,7 +37,7 @@ class Product:
     # The rest is the same for a whole family.
     database: ClassVar[str] = ""
     upgrade: ClassVar[UpgradeRequest | None] = None
-    data: ClassVar[str] = ""  # dqlite's directory, relative to the product's
+    data: ClassVar[str] = ""  # dqlite's directory, relative to the application's
     beside: ClassVar[str] = ""  # a file of the family, relative to dqlite's directory
     compresses: ClassVar[bool] = True  # its dqlite compresses snapshots
     files: ClassVar[MemberFiles] = MemberFiles(
@@ -57,7 +57,9 @@ class Product:
     local_list: ClassVar[str] = ""  # what `local_members` reads
     manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
     takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
-    keeps_role: ClassVar[bool] = False  # each member keeps a copy of its role in dqlite, which only the product updates
+    keeps_role: ClassVar[bool] = (
+        False  # each member keeps a copy of its role in dqlite, which only the application updates
+    )
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `Listed.silence`
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
@@ -94,8 +96,8 @@ class Product:
         """The settings of its cluster on this machine. Raises Absent, Denied."""
         return self._find(variables)[1]
 
-    def here(self, variables: Mapping[str, str]) -> Product:
-        """The product with the `home` that `find` has used. Raises as that does."""
+    def here(self, variables: Mapping[str, str]) -> Application:
+        """The application with the `home` that `find` has used. Raises as that does."""
         places = self._places(variables)
         if len(places) == 1:
             return replace(self, home=places[0])
@@ -113,7 +115,7 @@ class Product:
             except Denied as error:
                 failure = error
             except Absent as error:
-                if not isinstance(failure, Denied):  # that tells more: the product may be there
+                if not isinstance(failure, Denied):  # that tells more: the application may be there
                     failure = error
         raise failure
 
@@ -124,7 +126,7 @@ class Product:
         return [root(variables) + path for path in self.directories]
 
     def data_directory(self, home: str) -> str:
-        """The directory of dqlite's files below the product's `home`."""
+        """The directory of dqlite's files below the application's `home`."""
         return os.path.join(home, self.data).rstrip("/")
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
@@ -153,17 +155,18 @@ class Product:
         return True
 
     def own_address(self, files: Folder) -> str:
-        """The address of a data directory's node, by the product's files beside it; "" if they do not tell."""
+        """The address of a data directory's node, by the application's files beside it; "" if they do not tell."""
         return ""
 
     def local_members(self, files: Folder) -> list[Listed]:
-        """The members according to the product's files beside a data directory. Raises OSError."""
+        """The members according to the application's files beside a data directory. Raises OSError."""
         return []
 
     # Its database.
 
     def resemblance(self, tables: Collection[str]) -> int:
-        """0 if a database with these tables is not of this family, 2 if it is surely this product's, otherwise 1."""
+        """0 if a database with these tables is not of this family, 2 if it is surely this application's, otherwise
+        1."""
         if not any(sign.issubset(tables) for sign in self.signs):
             return 0
         if self.own_table and self.own_table in tables:
@@ -171,7 +174,7 @@ class Product:
         return 1
 
     def is_noise(self, table: str, changed: Iterable[str]) -> bool:
-        """Whether the product changes these columns all the time, as with heartbeats."""
+        """Whether the application changes these columns all the time, as with heartbeats."""
         if table in self.noise:
             return True
         columns = [f"{table}.{column}" for column in changed]
@@ -244,7 +247,7 @@ class Product:
         return ""
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
-        """What to do about a member that only the product lists. `nodes`: the number of dqlite's members."""
+        """What to do about a member that only the application lists. `nodes`: the number of dqlite's members."""
         return f"If it is gone for good, {self.how_to_remove(member.name, member.address, is_lost=True)}"
 
     def how_to_forget(self, member: Listed, is_lost: bool) -> str:
@@ -288,14 +291,14 @@ class Product:
         yield from ()
 
     def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
-        """What to do when the cluster runs again, so that the product forgets the lost members."""
+        """What to do when the cluster runs again, so that the application forgets the lost members."""
         for member in recovery.lost:
             if command := self.remove_command(recovery.names.get(member.id, ""), member.address, is_lost=True):
                 yield f"Run: {command}"
 
 
-PLAIN = Product("", "the program")
-"""Any program that is none of the products."""
+PLAIN = Application("", "the program")
+"""Any program that is none of the applications."""
 
 
 def has_columns(tables: Tables, table: str, columns: str) -> bool:
@@ -304,5 +307,5 @@ def has_columns(tables: Tables, table: str, columns: str) -> bool:
 
 
 def force_if(is_lost: bool) -> tuple[str, ...]:
-    """The option with which a product's command removes a member without its help."""
+    """The option with which an application's command removes a member without its help."""
     return ("--force",) if is_lost else ()

@@ -1,4 +1,4 @@
-"""Read a product's own list of members: from its database, or from its files on this machine."""
+"""Read an application's own list of members: from its database, or from its files on this machine."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from time import monotonic
 from typing import Any
 
 from ... import applications
-from ...applications import Product
+from ...applications import Application
 from ...applications.facts import Listed, Tables
 from ...data_directory.files import Folder
 from ...driver import Connection, Network
@@ -25,13 +25,13 @@ _RECENT = 10.0  # seconds for which a command relies on the list that it has rea
 
 @dataclass
 class Membership:
-    """What a database says about the members of its product.
+    """What a database says about the members of its application.
 
-    product    None if the tables are those of none
-    unchecked  why `members` could not be read; "" if they were, or if the product has no list
+    application    None if the tables are those of none
+    unchecked  why `members` could not be read; "" if they were, or if the application has no list
     """
 
-    product: Product | None
+    application: Application | None
     tables: Tables = field(default_factory=dict)
     members: list[Listed] = field(default_factory=list)
     unchecked: str = ""
@@ -53,7 +53,7 @@ def tables_of(rows: Sequence[Sequence[Any]]) -> Tables:
 
 
 def _known_tables_sql() -> str:
-    return tables_sql({table for product in applications.ALL for table in product.member_tables})
+    return tables_sql({table for application in applications.ALL for table in application.member_tables})
 
 
 def open_for_reading(connection: Connection, database: str) -> None:
@@ -62,17 +62,17 @@ def open_for_reading(connection: Connection, database: str) -> None:
     connection.open(database)
 
 
-def read(connection: Connection, database: str, assumed: Product | None) -> Membership:
-    """Recognise the product of the open database. Takes one more round trip at most. Raises DatabaseError."""
+def read(connection: Connection, database: str, assumed: Application | None) -> Membership:
+    """Recognise the application of the open database. Takes one more round trip at most. Raises DatabaseError."""
     tables = tables_of(connection.query(_known_tables_sql()).fetchall())
-    product = applications.by_tables(tables, assumed)
-    if product is None:
+    application = applications.by_tables(tables, assumed)
+    if application is None:
         whose = f"{assumed.title}, as dqshell knows them" if assumed else "any application that dqshell knows"
         return Membership(None, tables, unchecked=f"{database} does not have the tables of {whose}")
-    found = Membership(product, tables)
-    if not product.member_tables:
+    found = Membership(application, tables)
+    if not application.member_tables:
         return found
-    members = _members(connection, product, tables)
+    members = _members(connection, application, tables)
     if members is None:
         found.unchecked = f"the list of members in {database} has a form that dqshell does not know"
     else:
@@ -80,41 +80,41 @@ def read(connection: Connection, database: str, assumed: Product | None) -> Memb
     return found
 
 
-def _members(connection: Connection, product: Product, tables: Tables) -> list[Listed] | None:
-    """The product's list of members; None if its columns or values are not as we know them."""
-    sql = product.members_sql(tables)
+def _members(connection: Connection, application: Application, tables: Tables) -> list[Listed] | None:
+    """The application's list of members; None if its columns or values are not as we know them."""
+    sql = application.members_sql(tables)
     if not sql:
         return None
     try:
-        return [product.member(row) for row in connection.query(sql).fetchall()]
+        return [application.member(row) for row in connection.query(sql).fetchall()]
     except (ValueError, TypeError, AttributeError):
         return None
 
 
 def ask(view: View, network: Network) -> Membership:
-    """The same with a connection of its own, for the cluster's product. A failure only makes it `unchecked`."""
-    product = network.product
-    if product is None or not product.member_tables:
-        return Membership(product)
+    """The same with a connection of its own, for the cluster's application. A failure only makes it `unchecked`."""
+    application = network.application
+    if application is None or not application.member_tables:
+        return Membership(application)
     if view.leader is None or not view.leader_is_confirmed:
-        return Membership(product, unchecked="there is no leader")
+        return Membership(application, unchecked="there is no leader")
     try:
         with network.connect(view.leader.address, min(_STEP, network.timeout)) as connection:
-            open_for_reading(connection, product.database)
-            return read(connection, product.database, product)
+            open_for_reading(connection, application.database)
+            return read(connection, application.database, application)
     except Interrupted:
         raise
     except DatabaseError as error:
-        return Membership(product, unchecked=error.message)
+        return Membership(application, unchecked=error.message)
 
 
 def recent_members(view: View, target: Target) -> Sequence[Listed]:
-    """The members in the product's table. If that cannot be read now, those that were read before, or none.
+    """The members in the application's table. If that cannot be read now, those that were read before, or none.
 
     Commands look at the cluster many times a second, so the table is read again only after some seconds. That holds
     after a failure, too: a leader that answers no query must not delay each look.
     """
-    known = target.product_list
+    known = target.application_list
     is_recent = known.asked_at is not None and monotonic() - known.asked_at < _RECENT
     if is_recent or not view.leader_is_confirmed:
         return known.members
@@ -125,13 +125,13 @@ def recent_members(view: View, target: Target) -> Sequence[Listed]:
 
 
 def _has_database(view: View, network: Network) -> bool:
-    """Whether the product's database is known to exist. Opening one that does not would create it."""
+    """Whether the application's database is known to exist. Opening one that does not would create it."""
     assert view.leader is not None
-    assert network.product is not None
-    if network.transport == network.product.transport:
-        return True  # the product's own server has let us in
+    assert network.application is not None
+    if network.transport == network.application.transport:
+        return True  # the application's own server has let us in
     try:
-        return exists(network.product.database, view.leader.address, view.leader.members, network)
+        return exists(network.application.database, view.leader.address, view.leader.members, network)
     except Interrupted:
         raise
     except DatabaseError:
@@ -139,18 +139,18 @@ def _has_database(view: View, network: Network) -> bool:
 
 
 def add_states(view: View, members: Sequence[Listed]) -> None:
-    """Note on each node what the product's table says about it."""
+    """Note on each node what the application's table says about it."""
     for node in view.nodes:
-        node.product_state = next((member.state for member in members if is_same(member, node)), None)
+        node.application_state = next((member.state for member in members if is_same(member, node)), None)
 
 
-def on_this_machine(product: Product) -> list[Listed]:
-    """The members in the product's files here; none if it has no `home`. Raises OSError."""
-    return product.local_members(Folder(product.data_directory(product.home))) if product.home else []
+def on_this_machine(application: Application) -> list[Listed]:
+    """The members in the application's files here; none if it has no `home`. Raises OSError."""
+    return application.local_members(Folder(application.data_directory(application.home))) if application.home else []
 
 
 def is_same(member: Listed, node: Node) -> bool:
-    """Whether a member in the product's table is this node."""
+    """Whether a member in the application's table is this node."""
     if member.id is not None:
         return member.id == node.id
     return member.address in (node.address, node.listed_as)
@@ -159,10 +159,10 @@ def is_same(member: Listed, node: Node) -> bool:
 def names_in(view: View, found: Membership) -> dict[str, str]:
     """The names of the nodes, by address. If the database does not tell, the files on this machine may."""
     names = {node.address: one.name for one in found.members for node in view.nodes if is_same(one, node)}
-    product = found.product or view.product
-    if names or product is None:
+    application = found.application or view.application
+    if names or application is None:
         return names
     try:
-        return {member.address: member.name for member in on_this_machine(product) if member.name}
+        return {member.address: member.name for member in on_this_machine(application) if member.name}
     except OSError:
         return {}

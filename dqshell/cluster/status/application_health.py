@@ -1,31 +1,32 @@
-"""Judge what a product keeps beside dqlite: its own lists of members, with their states, versions and certificates."""
+"""Judge what an application keeps beside dqlite: its own lists of members, with their states, versions and
+certificates."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ...applications import Product
+from ...applications import Application
 from ...applications.facts import Heartbeat, Listed
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
+from .application_members import Membership, is_same, on_this_machine
 from .health import SOON, about_expiry
 from .node import View
-from .product_members import Membership, is_same, on_this_machine
 
 _MOST_NAMED = 5  # members in one sentence
 _CLOCKS_DIFFER = 2.0  # seconds; a smaller difference may be only the time that the answer took
 
 
 @dataclass
-class ProductFindings:
+class ApplicationFindings:
     """What `health` has found beyond the answers of the nodes.
 
     unchecked    what could not be checked, and why
-    names        the product's names for the nodes, by address
+    names        the application's names for the nodes, by address
     named        every name of a member that was seen
-    product      whose list of members was read; if None, the rest is empty
+    application      whose list of members was read; if None, the rest is empty
     members      that list
     mismatched   the addresses that are in one list of members, and not in another
     behind       the members that have not been upgraded
@@ -37,7 +38,7 @@ class ProductFindings:
     unchecked: list[str] = field(default_factory=list)
     names: Mapping[str, str] = field(default_factory=dict)
     named: list[str] = field(default_factory=list)
-    product: Product | None = None
+    application: Application | None = None
     members: list[Listed] = field(default_factory=list)
     mismatched: set[str] = field(default_factory=set)
     behind: list[Listed] = field(default_factory=list)
@@ -45,7 +46,7 @@ class ProductFindings:
 
     @property
     def offline(self) -> list[Listed]:
-        """The members that the product counts as offline. A pending one is reported as that."""
+        """The members that the application counts as offline. A pending one is reported as that."""
         return [member for member in self.members if member.state.is_offline and not member.is_pending]
 
     @property
@@ -59,19 +60,19 @@ class ProductFindings:
             self.warnings.append(f"{what} {about_expiry(days)}")
 
 
-def judge(view: View, membership: Membership) -> ProductFindings:
-    """Hold the product's list of members against the cluster."""
-    found = ProductFindings()
+def judge(view: View, membership: Membership) -> ApplicationFindings:
+    """Hold the application's list of members against the cluster."""
+    found = ApplicationFindings()
     if membership.unchecked:
         found.unchecked.append(f"the application's members and versions: {membership.unchecked}")
-    elif membership.product is not None and membership.product.member_tables:
-        found.product, found.members = membership.product, membership.members
+    elif membership.application is not None and membership.application.member_tables:
+        found.application, found.members = membership.application, membership.members
         found.named += [member.name for member in found.members]
-        _compare_with_dqlite(found, membership.product, view)
-        _compare_with_this_machine(found, membership.product, view)
-        _compare_versions(found, membership.product, membership, view)
-        _check_certificates(found, membership.product)
-        _check_states(found, membership.product, view)
+        _compare_with_dqlite(found, membership.application, view)
+        _compare_with_this_machine(found, membership.application, view)
+        _compare_versions(found, membership.application, membership, view)
+        _check_certificates(found, membership.application)
+        _check_states(found, membership.application, view)
     return found
 
 
@@ -83,38 +84,38 @@ def _answers(member: Listed, view: View) -> bool:
     return any(node.is_online and is_same(member, node) for node in view.nodes)
 
 
-def _name_of_leader(found: ProductFindings, view: View) -> str:
+def _name_of_leader(found: ApplicationFindings, view: View) -> str:
     assert view.leader is not None  # the table was read there
     return next((member.name for member in found.members if is_same(member, view.leader)), view.leader.address)
 
 
-def _compare_with_dqlite(found: ProductFindings, product: Product, view: View) -> None:
+def _compare_with_dqlite(found: ApplicationFindings, application: Application, view: View) -> None:
     nodes = [node for node in view.nodes if node.role is not None]
     for member in found.members:
         node = next((node for node in nodes if is_same(member, node)), None)
-        cure = product.cure_for_missing(member, len(nodes))
+        cure = application.cure_for_missing(member, len(nodes))
         if member.is_pending:
             if node is not None:
-                remove = product.how_to_forget(member, is_lost=not node.is_online)
+                remove = application.how_to_forget(member, is_lost=not node.is_online)
                 cure = f"If that lasts longer than a minute, {remove}"
             found.problems.append(f"{_named(member)} is pending: it has not finished joining. {cure}")
         elif node is None:
             found.mismatched.add(member.address)
-            found.problems.append(f"{product.title} lists {_named(member)}, but dqlite does not. {cure}")
+            found.problems.append(f"{application.title} lists {_named(member)}, but dqlite does not. {cure}")
     for node in nodes:
         if not any(is_same(member, node) for member in found.members):
             found.mismatched.add(node.address)
-            cure = product.cure_for_unlisted(node.address, _name_of_leader(found, view))
-            found.problems.append(f"dqlite lists {node.address}, but {product.title} does not. {cure}")
+            cure = application.cure_for_unlisted(node.address, _name_of_leader(found, view))
+            found.problems.append(f"dqlite lists {node.address}, but {application.title} does not. {cure}")
 
 
-def _compare_with_this_machine(found: ProductFindings, product: Product, view: View) -> None:
+def _compare_with_this_machine(found: ApplicationFindings, application: Application, view: View) -> None:
     """Members about which the table and dqlite differ are reported already."""
-    if not (product.local_list and product.home):
+    if not (application.local_list and application.home):
         return
-    what = f"{product.local_list} on this machine"
+    what = f"{application.local_list} on this machine"
     try:
-        local = {member.address: member for member in on_this_machine(product)}
+        local = {member.address: member for member in on_this_machine(application)}
     except OSError as error:
         found.unchecked.append(f"{what}: {error.filename or 'it'} cannot be read: {reason_of(error)}")
         return
@@ -123,33 +124,33 @@ def _compare_with_this_machine(found: ProductFindings, product: Product, view: V
     for address, member in in_table.items():
         if address in in_dqlite and address not in local and not member.is_pending:
             found.mismatched.add(address)
-            found.problems.append(f"{what} lacks the member {_named(member)}. {_how_to_restart(product, view)}")
+            found.problems.append(f"{what} lacks the member {_named(member)}. {_how_to_restart(application, view)}")
     for address, member in local.items():
         if address not in in_dqlite and address not in in_table:
             found.mismatched.add(address)
-            cure = _how_to_restart(product, view)
+            cure = _how_to_restart(application, view)
             found.problems.append(f"{what} lists {_named(member).strip()}, which is not a member. {cure}")
             if member.name:
                 found.named.append(member.name)
 
 
-def _how_to_restart(product: Product, view: View) -> str:
+def _how_to_restart(application: Application, view: View) -> str:
     """All machines may print this at the same time. A strict drain lets only one of them go ahead."""
-    command = product.service(product.home).restart
+    command = application.service(application.home).restart
     if len(view.voters) > view.quorum:  # otherwise, even one restart stops the cluster
-        drain = product.dqshell("drain", "--strict", "--yes", "self")
-        undrain = product.dqshell("undrain", "--yes", "--wait", "600", "self")
+        drain = application.dqshell("drain", "--strict", "--yes", "self")
+        undrain = application.dqshell("undrain", "--yes", "--wait", "600", "self")
         command = f"{drain} && {command} && {undrain}"
     return f"Heartbeats correct that within a minute. If not, restart one member at a time. Here, run: {command}"
 
 
-def _compare_versions(found: ProductFindings, product: Product, membership: Membership, view: View) -> None:
+def _compare_versions(found: ApplicationFindings, application: Application, membership: Membership, view: View) -> None:
     """An upgraded member writes its versions into the table, and then serves nobody until all have the same."""
     members = [member for member in found.members if not member.is_pending]
     if not members:
         return
     if not all(member.version for member in members):
-        found.unchecked.append(f"the members' versions: it is not known where {product.title} keeps them")
+        found.unchecked.append(f"the members' versions: it is not known where {application.title} keeps them")
         return
     newest = max(members, key=lambda member: list(member.version.values()))
     for member in members:
@@ -161,16 +162,16 @@ def _compare_versions(found: ProductFindings, product: Product, membership: Memb
         if not versions:
             continue
         found.behind.append(member)
-        cure = f"Upgrade and restart {product.title} on {member.name}."
-        sql = product.upgrade_sql(membership.tables, member, newest)
+        cure = f"Upgrade and restart {application.title} on {member.name}."
+        sql = application.upgrade_sql(membership.tables, member, newest)
         if sql and not _answers(member, view):
-            cure += f" If it is gone for good, run: {product.dqshell(product.database, sql)}"
+            cure += f" If it is gone for good, run: {application.dqshell(application.database, sql)}"
         found.problems.append(
             f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}. {cure}"
         )
 
 
-def _check_certificates(found: ProductFindings, product: Product) -> None:
+def _check_certificates(found: ApplicationFindings, application: Application) -> None:
     for member in found.members:
         if not member.certificate:
             continue
@@ -182,22 +183,22 @@ def _check_certificates(found: ProductFindings, product: Product) -> None:
         except ConfigurationError:
             found.unchecked.append(f"{what}: it cannot be read")
             continue
-        remove = product.how_to_remove(member.name, member.address, is_lost=True)
+        remove = application.how_to_remove(member.name, member.address, is_lost=True)
         cure = f"The others refuse its new connections. To let it join again with a new one, {remove}"
         found.note_expiry(what, found.days[member.name], cure)
 
 
-def _check_states(found: ProductFindings, product: Product, view: View) -> None:
-    """Report the members that the product counts as offline, and those that it has evacuated."""
+def _check_states(found: ApplicationFindings, application: Application, view: View) -> None:
+    """Report the members that the application counts as offline, and those that it has evacuated."""
     down = [member for member in found.offline if not _answers(member, view)]
     if down:
-        found.problems.append(_count_as_offline(down, product))
+        found.problems.append(_count_as_offline(down, application))
     answering = [member for member in found.offline if member not in down]
     if answering:
-        found.problems.append(f"{_count_as_offline(answering, product)}. {_why_offline(answering, found, view)}")
+        found.problems.append(f"{_count_as_offline(answering, application)}. {_why_offline(answering, found, view)}")
     # Somebody has evacuated them on purpose, so this is only a warning, as for a drained node.
     for member in found.evacuated:
-        restore = product.how_to_run(product.restore_command(member.name))
+        restore = application.how_to_run(application.restore_command(member.name))
         found.warnings.append(f"{_named(member)} is evacuated. When its maintenance is over, {restore}")
 
 
@@ -206,19 +207,19 @@ def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
     return min(heartbeats, key=lambda heartbeat: heartbeat.age)
 
 
-def _count_as_offline(members: Sequence[Listed], product: Product) -> str:
+def _count_as_offline(members: Sequence[Listed], application: Application) -> str:
     names = listed([_named(member) for member in members], _MOST_NAMED)
-    return f"{product.title} counts {names} as offline: no heartbeat for {_rounded(_latest_heartbeat(members).age)}"
+    return f"{application.title} counts {names} as offline: no heartbeat for {_rounded(_latest_heartbeat(members).age)}"
 
 
-def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) -> str:
+def _why_offline(members: Sequence[Listed], found: ApplicationFindings, view: View) -> str:
     """The likely cause if members count as offline although their nodes answer."""
     assert view.leader is not None  # the table was read there
-    assert found.product is not None
+    assert found.application is not None
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
     leader = next((member for member in found.members if is_same(member, view.leader)), None)
     if leader is not None and _sends_no_heartbeats(leader):
-        return f"{they_answer}, but {_about_silent_leader(leader, found.product, view)}"
+        return f"{they_answer}, but {_about_silent_leader(leader, found.application, view)}"
     offset = _latest_heartbeat(members).clock_offset
     if abs(offset) < _CLOCKS_DIFFER:
         return (
@@ -238,20 +239,20 @@ def _sends_no_heartbeats(leader: Listed) -> bool:
     return heartbeat is not None and (leader.silence or 0.0) >= heartbeat.threshold
 
 
-def _about_silent_leader(leader: Listed, product: Product, view: View) -> str:
+def _about_silent_leader(leader: Listed, application: Application, view: View) -> str:
     """LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
     They read that copy when they start, and do not notice a vote that they get in dqlite alone."""
     assert leader.state.heartbeat is not None
     condition = "In that case"
     if len(view.voters) == 1:
         condition = "If a drain has lent it the vote, undrain the other member. Otherwise"
-    cure = f"{condition}, restart {product.title} on {leader.name}"
-    if product.home:  # which tells how it is installed
-        cure += f". There, run: {product.service(product.home).restart}"
+    cure = f"{condition}, restart {application.title} on {leader.name}"
+    if application.home:  # which tells how it is installed
+        cure += f". There, run: {application.service(application.home).restart}"
     return (
-        f"the leader {leader.name} sends no heartbeats, or has sent none yet since an election or a restore. Check "
-        f"again in {_rounded(leader.state.heartbeat.threshold)}. If it stays so, its {product.title} most likely does "
-        f"not know that it is a voter, because it got that role in dqlite alone. {cure}"
+        f"the leader {leader.name} sends no heartbeats, or has sent none yet since an election or a restore. "
+        f"Check again in {_rounded(leader.state.heartbeat.threshold)}. If it stays so, its {application.title} most "
+        f"likely does not know that it is a voter, because it got that role in dqlite alone. {cure}"
     )
 
 
