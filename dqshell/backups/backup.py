@@ -29,7 +29,7 @@ from ..recovery.page_file import PageFile, is_machine_failure
 from ..recovery.soundness import Verdict, check_file
 from ..system import small_files
 from ..system.atomic_file import AtomicFile, MachineError, close, explained
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
@@ -313,7 +313,7 @@ def _size_and_digest(path: str, progress: ReportProgress) -> tuple[int, str]:
     progress(f"computing the checksum of {path}")
     with explained("read", path), open(path, "rb") as file:
         while piece := file.read(PIECE):
-            look()
+            raise_if_interrupted()
             size += len(piece)
             digest.update(piece)
     return size, digest.hexdigest()

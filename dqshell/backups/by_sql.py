@@ -21,7 +21,7 @@ from ..errors import Error, ProgrammingError
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..sqltext.subquery import Subquery
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..wire.messages import QuerySql
 from ..wire.rows import Rows
 from ..wire.values import Params
@@ -244,5 +244,5 @@ def _copied_columns(table: Table) -> list[str]:
 
 def _stream_rows(source: Connection, sql: str) -> Iterator[Any]:
     for rows in _query(source, sql):
-        look()
+        raise_if_interrupted()
         yield from rows

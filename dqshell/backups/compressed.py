@@ -13,7 +13,7 @@ from ..data_directory.source import PIECE
 from ..errors import Error
 from ..system import compression
 from ..system.atomic_file import AtomicFile, explained, scratch_space
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
 from .piping import scratch_path
 
@@ -25,7 +25,7 @@ def compress(backup: AtomicFile, progress: ReportProgress) -> None:
     with explained("write", backup.path), TemporaryFile(dir=os.path.dirname(backup.path) or ".") as packed:
         with open(backup.partial, "rb") as plain, compression.compressing(backup.path, packed) as packer:
             while piece := plain.read(PIECE):
-                look()
+                raise_if_interrupted()
                 packer.write(piece)
                 progress(f"compressing {backup.path}: {plain.tell() >> 20} MiB")
         packed.seek(0)
@@ -58,7 +58,7 @@ def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[st
                 raise Error(f"{name} is compressed, but what it contains is not an SQLite database")
             file.write(MAGIC)
             for piece in pieces:
-                look()
+                raise_if_interrupted()
                 file.write(piece)
                 progress(f"unpacking {name}: {file.tell() >> 20} MiB")
         yield plain

@@ -15,7 +15,7 @@ from ..errors import Error
 from ..system.atomic_file import explained, scratch_directory, scratch_space
 from ..system.compression import is_compressed
 from ..system.environment import OutputFailed, Reader
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
 
 
@@ -45,7 +45,7 @@ def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) ->
         )
     with scratch_space(), open(path, "xb") as file:
         while piece:
-            look()
+            raise_if_interrupted()
             file.write(piece)
             progress(f"reading {name}: {file.tell() >> 20} MiB")
             with explained("read", name):
@@ -55,7 +55,7 @@ def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) ->
 def send(file: BinaryIO, stdout: TextIO) -> None:
     """Write a file to standard output. Raises OutputFailed, BrokenPipeError."""
     while piece := file.read(PIECE):
-        look()
+        raise_if_interrupted()
         try:
             stdout.buffer.write(piece)
         except BrokenPipeError:

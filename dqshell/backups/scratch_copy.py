@@ -19,7 +19,7 @@ from ..errors import Error
 from ..recovery.page_file import PageFile, scratch_database
 from ..recovery.unknown_schema import THIS_SQLITE, skip_unknown
 from ..system.atomic_file import scratch_file, scratch_space
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
 from ..wire.rows import Form, Page, compiled
 from .dump import CopyOptions, fetch
@@ -115,7 +115,7 @@ class _CompiledResult(Result):
             yield self._decode(body) if text is None else text
 
     def _next_body(self) -> bytes | None:
-        look()
+        raise_if_interrupted()
         with _reading():
             body: bytes | None = self._module.encode(self._cursor, _PAGE_BYTES)
         return body
@@ -133,7 +133,7 @@ def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
             page.append(row)
             size += len(marshal.dumps(row))  # the quickest way to measure values of any type
             if size >= _PAGE_BYTES or len(page) == _PAGE_ROWS:
-                look()
+                raise_if_interrupted()
                 yield page
                 page, size = [], 0
     if page:

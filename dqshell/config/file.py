@@ -12,7 +12,7 @@ from typing import Any
 
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
 from .schema import CLUSTER, SHELL, Key, Setting, from_directory
 
@@ -140,7 +140,7 @@ def lines(text: str) -> dict[tuple[str, ...], int]:
     numbers: dict[tuple[str, ...], int] = {}
     table: tuple[str, ...] = ()
     for number, piece in _pieces(text):
-        look()  # a file may have very many lines
+        raise_if_interrupted()  # a file may have very many lines
         is_header = piece.lstrip().startswith("[")
         if is_header:
             table = ()

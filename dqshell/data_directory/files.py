@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, BinaryIO
 
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .names import is_our_copy, is_read_by_nodes, open_segments
 from .segments import end_of_batches
 from .source import ByteSource
@@ -54,7 +54,7 @@ class Folder:
         paths: list[str] = []
         waiting = [""]
         for folder in waiting:  # the list grows during the loop
-            look()
+            raise_if_interrupted()
             try:
                 with os.scandir(os.path.join(self.path, folder)) as entries:
                     inside = sorted(entries, key=lambda entry: entry.name)
@@ -132,7 +132,7 @@ class HeldFolder(Folder):
     def _hold(self) -> None:
         """Open all files of the node. Begin again if it has renamed, added or deleted one in the meantime."""
         for _ in range(_TRIES):
-            look()
+            raise_if_interrupted()
             names = super().names()
             with suppress(FileNotFoundError):
                 for name in filter(is_read_by_nodes, names):

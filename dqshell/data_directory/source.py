@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import BinaryIO
 from zlib import crc32
 
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .damage import CutOff
 
 PIECE = 1 << 20
@@ -62,7 +62,7 @@ class ByteSource:
         self._window = b""
 
     def _fetch(self, offset: int, size: int) -> bytes:
-        look()  # whatever reads much calls this often
+        raise_if_interrupted()  # whatever reads much calls this often
         self._file.seek(offset)
         return self._file.read(size)
 

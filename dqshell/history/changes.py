@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ..data_directory.header import ENCODING, page_count
 from ..driver import Value
 from ..sqltext.schema import SchemaObject
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
 from .schema import OBJECTS, ROOT, Schema, TableDecoder, Unreadable, read_table, version
@@ -286,7 +286,7 @@ class RowChanges:
         has_all_before = has_all_before and name not in touched.unknown
         has_all_after = has_all_after and name not in touched.unknown_after
         for identity in _in_key_order({**old_rows, **new_rows}):
-            look()
+            raise_if_interrupted()
             key, row, rowid = old_rows.get(identity, _ABSENT)
             later_key, later, later_rowid = new_rows.get(identity, _ABSENT)
             if row and later and not changed_columns(row, later):

@@ -15,7 +15,7 @@ from ..data_directory.damage import entries
 from ..driver import ROLE_NAMES, Value
 from ..recovery.packed import PackedFolder
 from ..sqltext.quoting import fold
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
 from .clock import EntryClock
 from .following import Follower
@@ -149,7 +149,7 @@ class _HistoryReader:
         for event in events[begin:]:
             if event.index > self._last:
                 break
-            look()
+            raise_if_interrupted()
             self.index = event.index
             if self._progress:
                 self._progress(event.index, first, self._last)

@@ -13,7 +13,7 @@ from time import strftime
 from ..applications import Application
 from ..render.values import blob_literal, cell_width, real_text, sanitize
 from ..sqltext.quoting import text_literal
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..wording import listed
 from .changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from .history import MEMBERS, HistoryEntry
@@ -120,7 +120,7 @@ def _line_parts(changes: Iterable[Change], prefix: str, longest: int | None) -> 
             yield sanitize(f"{subject}: {_describe_unknown(list(group), longest)}").split(" ")
             continue
         for change in group:
-            look()
+            raise_if_interrupted()
             parts = _change_parts(change, subject, prefix, longest)
             yield list(map(sanitize, parts))  # names can contain control characters, too
 

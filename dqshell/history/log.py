@@ -26,7 +26,7 @@ from ..recovery.data_places import DataPlace
 from ..recovery.file_times import plausible
 from ..recovery.packed import PackedFolder
 from ..system.atomic_file import explained
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
 from .outline import EntryEffect, read_effect, read_outline
 
@@ -58,7 +58,7 @@ class _OutlineReader(LogReader):
         if not outline:
             super().read_closed(segment)
             return
-        look()
+        raise_if_interrupted()
         for index, self.term, effect in read_outline(outline, segment.first):
             self.take_effect(index, self.term, effect)
         self.segments.append(Segment(segment.file, True, segment.first, segment.last, 0))
@@ -142,7 +142,7 @@ class Log:
         return self._reader
 
     def _take_entry(self, source: ByteSource, entry: Entry) -> None:
-        look()
+        raise_if_interrupted()
         if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
             return
         effect = read_effect(source, entry)

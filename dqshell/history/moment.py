@@ -23,7 +23,7 @@ from ..errors import Error
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import PageFile
 from ..system.atomic_file import cannot, scratch_file, scratch_space
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
 from .btree import cells, children, is_inner
 from .log import Log, LogEvent
@@ -264,7 +264,7 @@ class Moment(Collector):
         return self.only in (None, database) and (database, number) not in self._written_later
 
     def take(self, database: str, number: int, page: bytes) -> None:
-        look()
+        raise_if_interrupted()
         pages = self.of(database)
         if number > 1 and len(page) > pages.page_size:  # several consecutive pages have come as one
             pages.write_run(number, page)

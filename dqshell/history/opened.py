@@ -21,7 +21,7 @@ from ..recovery.packed import PackedFolder
 from ..recovery.page_file import open_database, scratch_database
 from ..recovery.unknown_schema import skip_unknown
 from ..sqltext.schema import SchemaObject
-from ..system.interrupts import forget, look, note
+from ..system.interrupts import forget, note, raise_if_interrupted
 from ..system.progress import ReportProgress
 from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
@@ -199,7 +199,7 @@ class FileNode:
         yield pack("<IBBxx", length // 8, messages.Files.type, 0)
         yield pack("<Q", 2) + main_name + pack("<Q", size)
         for offset in range(0, size, PIECE):
-            look()
+            raise_if_interrupted()
             yield os.pread(self.file.fileno(), min(PIECE, size - offset), offset)
         yield wal_name + bytes(8)
 
@@ -231,7 +231,7 @@ class _FileStream(Stream):
         return len(data)
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
-        look()
+        raise_if_interrupted()
         while not self._unread:
             piece = next(self._answers, None)
             if piece is not None:
@@ -289,7 +289,7 @@ def _is_interrupted() -> bool:
 
 def _failure(error: sqlite3.Error) -> messages.Failure:
     """Return the failure with which a node would answer this error."""
-    look()  # if it was an interrupt
+    raise_if_interrupted()  # if it was an interrupt
     code = getattr(error, "sqlite_errorcode", 0)  # since Python 3.11
     if not code:
         code = _SQLITE_CONSTRAINT if isinstance(error, sqlite3.IntegrityError) else _SQLITE_ERROR

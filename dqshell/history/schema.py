@@ -23,7 +23,7 @@ from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.target import target_of
 from ..system.atomic_file import scratch_error
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .btree import Cell, Read, cells, chain, leaf, next_page
 from .trees import Trees
 
@@ -116,7 +116,7 @@ class TableDecoder:
         """Yield the row in each cell. `read` returns the overflow pages. Raises Unreadable."""
         done = 0
         while done < len(cells):
-            look()
+            raise_if_interrupted()
             self._last_page = self._own_pages
             batch = [self._copy_overflow(cell, read) for cell in cells[done : done + _CELLS_AT_ONCE]]
             page, count = leaf(batch, self.page_size)

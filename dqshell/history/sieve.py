@@ -16,7 +16,7 @@ from functools import lru_cache
 from struct import unpack
 from typing import NamedTuple
 
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .btree import Cell, Read, record_of, varint
 from .changes import Change, RowChanges
 from .clock import time_of
@@ -104,7 +104,7 @@ class Sieve:
 
     def _sift_row(self, table: TableDecoder, cell: Cell, read: Read) -> _Times:
         """Return the values of a row that may be times. Raises _MustDecode, and IndexError for a damaged record."""
-        look()
+        raise_if_interrupted()
         record = record_of(cell, read)
         layout = _layout(record[: varint(record, 0)[0]])
         # A value that the record lacks comes from the table's definition: a default, or a generated column.

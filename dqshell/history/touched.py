@@ -6,7 +6,7 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from ..sqltext.schema import SchemaObject
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .btree import Cell, OffsetPair, Read, cells, chain
 from .schema import Schema, TableDecoder, has_rows
 from .swapped import TableScan, differing_cells
@@ -103,7 +103,7 @@ class TouchedRows:
 
 
 def _add_cells(sides: dict[str, Side], name: str, definition: SchemaObject, rows: Iterable[Cell]) -> None:
-    look()
+    raise_if_interrupted()
     side = sides.setdefault(name, Side(definition))
     for cell in rows:
         side.cells[identity_of(cell)] = cell

@@ -26,7 +26,7 @@ from ..render.renderer import Write
 from ..sqltext.subquery import Subquery
 from ..system.atomic_file import MachineError, close, scratch_directory, scratch_space
 from ..system.deadline import Deadline
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 
 # Tables are small up to an eighth of their database, within these bounds in bytes.
 ALWAYS_SMALL = 4 << 20
@@ -60,7 +60,7 @@ def read_consistently(
                 if is_small:
                     work(session, held.add)
             for text in held:
-                look()
+                raise_if_interrupted()
                 write(text)
         if is_small:
             return

@@ -23,7 +23,7 @@ from ..sqltext.subquery import Subquery
 from ..sqltext.tokens import tokens
 from ..system.atomic_file import AtomicFile, explained
 from ..system.environment import Writer
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .consistent_read import Reader, read_consistently
 from .importing.table import TargetTable
 from .nul_texts import WholeTexts
@@ -104,7 +104,7 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     try:
         renderer.columns(columns)
         for page in whole.pages(result, lambda: None if is_list else renderer.form()):
-            look()
+            raise_if_interrupted()
             is_utf_8 = is_utf_8 and _is_utf_8(page)
             if is_list:
                 is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator)

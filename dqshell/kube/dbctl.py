@@ -12,7 +12,7 @@ from contextlib import suppress
 from lzma import LZMAError
 
 from ..errors import Error, reason_of
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..wording import readable_size
 from .values import LARGEST
 
@@ -42,7 +42,7 @@ def load(path: str, connection: sqlite3.Connection) -> None:
     """)
     try:
         for number, kind, content in _files(path):
-            look()
+            raise_if_interrupted()
             value: str | bytes
             if kind == "key":
                 column, value = "name", content.decode("utf-8", "replace")

@@ -25,7 +25,7 @@ from ..errors import (
     Refused,
     reason_of,
 )
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..wording import counted, listed, readable_size
 from .kine import Kine, NewestRow
 from .values import LARGEST, dig, too_large
@@ -100,7 +100,7 @@ class Etcd:
 
     def _ask(self, path: str, request: dict[str, Any]) -> dict[str, Any]:
         """Post a request to the gateway, and return its answer. Raises _Rejected, or OutcomeUnknown."""
-        look()
+        raise_if_interrupted()
         try:
             self._connection.request("POST", f"/v3/{path}", json.dumps(request), {"Content-Type": "application/json"})
             response = self._connection.getresponse()

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from ..driver import Session, Value
 from ..errors import ProgrammingError
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from .values import LARGEST
 
 COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")
@@ -95,7 +95,7 @@ class Kine:
         )
 
     def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
-        look()
+        raise_if_interrupted()
         return self.session.run(sql, params).fetchall()
 
     def revision(self) -> int:

@@ -17,7 +17,7 @@ from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize
 from ..system.environment import Environment, OutputFailed
-from ..system.interrupts import look, note
+from ..system.interrupts import note, raise_if_interrupted
 from .report import Place, explain, explain_as_json, json_line, without_keys
 from .wrapping import between_words, fitted
 
@@ -184,7 +184,7 @@ class Console(Listener):
 
     def _write_stored(self, text: str) -> None:
         """Write rows that were stored until the last one came. No wait for a node notices an interrupt then."""
-        look()
+        raise_if_interrupted()
         self.write(text)
 
     def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]]) -> None:

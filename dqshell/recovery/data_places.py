@@ -20,7 +20,7 @@ from ..data_directory.segments import may_be_segment
 from ..data_directory.source import PIECE
 from ..errors import Error, reason_of
 from ..system.atomic_file import cannot, explained, free_space, scratch_file
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..wording import readable_size
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
@@ -78,7 +78,7 @@ def _places_below(top: str) -> list[DataPlace]:
     denied: Error | None = None
     waiting = [(top, 0)]
     for path, depth in waiting:  # the list grows during the loop
-        look()
+        raise_if_interrupted()
         try:
             with os.scandir(path) as entries:
                 below = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
@@ -164,7 +164,7 @@ class _Archive:
     def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
         """Note where the wanted files are. `is_plain`: the archive is not compressed, so they need no copy."""
         for member in tar:
-            look()
+            raise_if_interrupted()
             path = normpath("/" + member.name)
             name = path.rpartition("/")[2]
             is_wanted = _may_be_data(name) or name in _BESIDE
@@ -188,7 +188,7 @@ class _Archive:
             raise OSError(errno.ENOSPC, f"the disk has too little space for {member.name}: {size}")
         start = self.file.seek(0, os.SEEK_END)
         while piece := source.read(PIECE):
-            look()
+            raise_if_interrupted()
             while piece:  # the file has no buffer, and may accept only a part
                 piece = piece[self.file.write(piece) :]
         return start

@@ -10,7 +10,7 @@ from typing import BinaryIO
 
 from ..data_directory.source import PIECE
 from ..system.atomic_file import sync_directory
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 
 NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)
 """The errors of a file system that lacks a feature."""
@@ -50,7 +50,7 @@ def copy_content(source: BinaryIO, new: str, model: str | None, size: int | None
         end = size or source.seek(0, os.SEEK_END)
         source.seek(0)
         while (left := end - source.tell()) > 0:
-            look()
+            raise_if_interrupted()
             piece = source.read(min(left, PIECE))
             if not piece:
                 raise OSError(errno.EIO, "a file became shorter", new)

@@ -26,7 +26,7 @@ from typing import Any, BinaryIO
 from zlib import crc32
 
 from ..system.atomic_file import scratch_file, scratch_space
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 
 VERSION = 2
 
@@ -85,7 +85,7 @@ def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mar
     compressor = lzma.LZMACompressor(check=lzma.CHECK_CRC32, filters=[_METHOD])
     offset = 0
     for piece in pieces:
-        look()
+        raise_if_interrupted()
         file.write(compressor.compress(piece))
         rest = memoryview(piece)
         while parts and rest:
@@ -160,7 +160,7 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
     decompressor = lzma.LZMADecompressor()
     part = b""
     while not decompressor.eof:
-        look()
+        raise_if_interrupted()
         piece = b""
         if decompressor.needs_input:
             piece = file.read(_PIECE)

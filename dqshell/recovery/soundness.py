@@ -26,7 +26,7 @@ from dataclasses import dataclass, field
 from ..errors import Error, Interrupted
 from ..sqltext.schema import SchemaObject
 from ..system.atomic_file import MachineError
-from ..system.interrupts import forget, look
+from ..system.interrupts import forget, raise_if_interrupted
 from ..system.progress import ReportProgress
 from .page_file import is_machine_failure, open_database
 from .unknown_schema import THIS_SQLITE, cannot_read, load_schema, named, objects_of, simplify, skip_unknown
@@ -137,7 +137,7 @@ class _Checker:
         if any(item.root for item in unknown) or self._failure_of_run(connection):
             self.has_copy = True
             with closing(sqlite3.connect("", isolation_level=None)) as copy:  # SQLite keeps it in a temporary file
-                connection.backup(copy, pages=_PAGES_AT_ONCE, progress=lambda *_: look())
+                connection.backup(copy, pages=_PAGES_AT_ONCE, progress=lambda *_: raise_if_interrupted())
                 copy.text_factory = connection.text_factory
                 copy.set_progress_handler(self._must_stop, _STEPS)
                 unknown = skip_unknown(copy)  # this connection has not met them yet

@@ -19,7 +19,7 @@ from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
 from ..sql.executor import outdated
 from ..system.deadline import Deadline
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from ..system.threads import Inbox, start_thread
 from .catalog import SchemaNames, fetch
 from .console import PromptConsole
@@ -127,11 +127,11 @@ class SessionKeeper:
     @contextmanager
     def using(self, waiting: Callable[[str], object] = str) -> Iterator[None]:
         """Reserve the session. `waiting` is called if that takes a moment. Raises Cancelled."""
-        look()
+        raise_if_interrupted()
         moment = Deadline(0.3)
         try:
             while not self._lock.acquire(timeout=0.05):  # an interrupt cannot end this wait, so it is short
-                look()
+                raise_if_interrupted()
                 if moment.has_passed:
                     waiting("connecting")
         finally:

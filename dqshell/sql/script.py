@@ -11,7 +11,7 @@ from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
-from ..system.interrupts import look
+from ..system.interrupts import raise_if_interrupted
 from . import script_file
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class Script:
         origin: Origin | None = None
         piece: str | bytes = ""
         for piece in pieces:
-            look()  # there may be no statement for a long time
+            raise_if_interrupted()  # there may be no statement for a long time
             items: list[Item] = []
             unreadable = None
             completed = self.feed(piece) if isinstance(piece, str) else self.feed_bytes(piece)

@@ -2,8 +2,8 @@
 
 The signal handler never raises, so it never cuts off other work. It makes a note and wakes a file descriptor. The
 program does all its waiting in one function, `wait`: for a node, for input, for another thread, for a child process, or
-for time to pass. Only there does the note become an error, `Cancelled`. Long work that does not wait calls `look` once
-for each page or batch.
+for time to pass. Only there does the note become an error, `Cancelled`. Long work that does not wait calls
+`raise_if_interrupted` once for each page or batch.
 
 The effect of an interrupt depends on what the program is doing:
 
@@ -20,7 +20,7 @@ The effect of an interrupt depends on what the program is doing:
     the user types at the prompt       prompt_toolkit discards the line
     the program starts                 it ends with exit code 130
     the program neither waits          a second Ctrl-C, at least LATE seconds after the first, ends the program and
-      nor calls `look`                 reports what became of the running statement
+      nor checks for one               reports what became of the running statement
 
 Programs that use `dqshell.driver` have their own signal handlers. Python's raises KeyboardInterrupt. `Session.run` and
 the pages of a result turn it into the same errors; other functions let it pass.
@@ -102,7 +102,7 @@ def forget() -> bool:
     return noted > 0.0
 
 
-def look() -> None:
+def raise_if_interrupted() -> None:
     """Raise Cancelled if an interrupt was noted."""
     if _signals.noted and get_ident() == _signals.thread and forget():
         raise Cancelled("interrupted")
@@ -122,14 +122,14 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
         if handles_signals and _signals.noted:
             grace = _signals.noted + moment - monotonic()
             if grace <= 0:
-                look()
+                raise_if_interrupted()
             left = min(left, grace)
         ready_files = [ready for ready, _ in poll.poll(max(left, 0.0) * 1000)]
         if handles_signals and _signals.woken in ready_files:
             os.read(_signals.woken, 1024)  # a signal, perhaps an interrupt
         elif ready_files:
             if not moment:
-                look()  # it may have come at the same time
+                raise_if_interrupted()  # it may have come at the same time
             return True
         elif end is not None and monotonic() >= end:
             return False

@@ -19,7 +19,7 @@ import pytest
 from dqshell.driver import VOTER, Limits, Listener, Network, ServerInfo, Session
 from dqshell.driver.quirks.releases import KINDS, Releases
 from dqshell.errors import Cancelled, NodeUnreachable
-from dqshell.system.interrupts import look
+from dqshell.system.interrupts import raise_if_interrupted
 from dqshell.wire import messages
 from dqshell.wire.framing import HANDSHAKE, Frame, encode_frame
 from dqshell.wire.messages import Failure
@@ -98,7 +98,7 @@ class Clock:
         return 1024 + self.elapsed
 
     def sleep(self, seconds: float) -> None:
-        look()
+        raise_if_interrupted()
         assert seconds >= 0
         assert len(self.pauses) < 20_000, "it never gives up"
         self.pauses.append(seconds)

@@ -45,11 +45,11 @@ def test_a_handler_never_raises() -> None:
 
 
 def test_who_looks_hears_of_it_once() -> None:
-    interrupts.look()
+    interrupts.raise_if_interrupted()
     os.kill(os.getpid(), signal.SIGINT)
     with pytest.raises(Cancelled):
-        interrupts.look()
-    interrupts.look()
+        interrupts.raise_if_interrupted()
+    interrupts.raise_if_interrupted()
 
 
 @pytest.mark.parametrize("seconds", [None, LIMIT])
@@ -85,7 +85,7 @@ def test_it_can_be_put_off_for_a_moment_in_which_the_answer_comes(pipe: tuple[in
     threading.Timer(0.1, os.write, [pipe[1], b"!"]).start()
     assert interrupts.wait(pipe[0], POLLIN, LIMIT, moment=LIMIT)
     with pytest.raises(Cancelled):
-        interrupts.look()
+        interrupts.raise_if_interrupted()
 
 
 def test_it_is_put_off_for_no_longer(pipe: tuple[int, int]) -> None:
@@ -100,7 +100,7 @@ def test_other_threads_hear_of_none(pipe: tuple[int, int]) -> None:
     answers: list[object] = []
 
     def ask() -> None:
-        interrupts.look()
+        interrupts.raise_if_interrupted()
         answers.append(interrupts.wait(pipe[0], POLLIN, LIMIT))
 
     interrupts.note()

@@ -13,7 +13,7 @@ from ...render.renderer import Renderer
 from ...sqltext.statement import Statement
 from ...wording import counted
 from ..framework.call import Call
-from ..framework.models import Model, keeper, of_cluster
+from ..framework.juju_models import Model, keeper, of_cluster
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result

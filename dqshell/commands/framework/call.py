@@ -282,15 +282,15 @@ class Call:
             return word
         if is_to_be_run(word) or values.get("verify"):  # the argument is SQL, or the file that `backup` verifies
             return word
-        from . import models
+        from . import juju_models
 
-        application = models.keeper_of(word, cluster, directory)
+        application = juju_models.keeper_of(word, cluster, directory)
         if application is None:
             return word
         console = early_console(self.environment, values)  # the command has not chosen its own yet
         if directory or values.get("at") or "servers" not in values:
-            return models.in_directory(word, application, directory or self.data_directories()[0], console)
-        return models.in_cluster(word, application, self.target, console)
+            return juju_models.in_directory(word, application, directory or self.data_directories()[0], console)
+        return juju_models.in_cluster(word, application, self.target, console)
 
     def leadership_moved(self) -> None:
         """Say that this command has moved the leadership, for the session of a prompt."""
@@ -374,9 +374,9 @@ class AtPrompt(Call):
         self.must_be_fresh = shell.console.must_be_fresh
 
     def database_named(self, word: str) -> str:
-        from . import models
+        from . import juju_models
 
-        return models.for_session(word, self._session, self.console)
+        return juju_models.for_session(word, self._session, self.console)
 
     def has_database(self) -> bool:
         return self.database is not None and not self._session.is_new()

@@ -8,7 +8,7 @@ from io import BufferedReader
 from ...errors import Cancelled, Error, InterfaceError
 from ...sql.script_file import open_script
 from ...system.environment import Reader
-from ...system.interrupts import look, sleep, wait_for_end
+from ...system.interrupts import raise_if_interrupted, sleep, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
@@ -66,7 +66,7 @@ def _shell(shell: Shell, line: str) -> None:
     try:
         code = wait_for_end(process)
         if code:
-            look()  # Ctrl-C may have ended it before the wait noticed
+            raise_if_interrupted()  # Ctrl-C may have ended it before the wait noticed
     except Cancelled:
         sleep(_TO_END)  # it got the signal, too
         process.kill()

@@ -83,10 +83,10 @@ def _use(shell: Shell, database: str) -> None:
     Examples:
       .use library
     """
-    from ..framework import models
+    from ..framework import juju_models
 
     check_free(shell)
-    shell.use(shell.session.elsewhere(models.for_session(database, shell.session, shell.console)))
+    shell.use(shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console)))
 
 
 @dot_command("Applications", "query-models STATEMENT", offline=True)

@@ -21,7 +21,7 @@ from ...errors import (
     reason_of,
 )
 from ...system.deadline import Deadline
-from ...system.interrupts import look
+from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
@@ -274,7 +274,7 @@ class Exchange:
         was_late = False
         try:
             if self._spool is not None and self._spool.frames:
-                look()  # these frames need no wait, which would notice an interrupt
+                raise_if_interrupted()  # these frames need no wait, which would notice an interrupt
                 return self._spool.take()
             while (frame := self._reader.next_frame()) is None:
                 begun = begun or monotonic()

@@ -175,7 +175,7 @@ class Keeper:
             else:
                 is_due = self.idle.is_due()
             _watcher.remove(self)
-            if self.idle.is_at_stake or self._has_unread_results:
+            if self.idle.may_expire or self._has_unread_results:
                 _watcher.add(self, is_reading=self._has_unread_results)
             else:
                 self.idle.watch_others()  # the transaction may have ended since the call above

@@ -57,16 +57,16 @@ class IdleTransaction:
         self._reason = ""
 
     def restart_clock(self) -> bool:
-        """A statement has ended. Returns `is_at_stake`."""
+        """A statement has ended. Returns `may_expire`."""
         if not self._state.transaction.is_open:
             self._others = None
             return False
         self._ran = self._active = monotonic()
         self._is_warned = False
-        return self.is_at_stake
+        return self.may_expire
 
     @property
-    def is_at_stake(self) -> bool:
+    def may_expire(self) -> bool:
         """Whether there is a transaction that may have to be ended."""
         link, transaction = self._state.link, self._state.transaction
         if not transaction.is_open or link.is_bare or self._version is not None:
@@ -86,7 +86,7 @@ class IdleTransaction:
     def limit(self) -> float | None:
         """The seconds for which the open transaction may be idle; None if time alone does not end it."""
         transaction = self._state.transaction
-        if not self.is_at_stake or transaction.lock is Lock.NONE:
+        if not self.may_expire or transaction.lock is Lock.NONE:
             return None
         if self._state.link.limits.idle is None and self.is_attended and transaction.only_reads:
             return USUAL_LIMIT
@@ -96,7 +96,7 @@ class IdleTransaction:
         """Start or stop watching other writers. This needs no lock, so it also works during a long query."""
         link, transaction = self._state.link, self._state.transaction
         node, began = link.address, transaction.began
-        if node is None or not self.is_at_stake or transaction.lock is Lock.NONE or self.limit is not None:
+        if node is None or not self.may_expire or transaction.lock is Lock.NONE or self.limit is not None:
             self._others = None
         elif (self._others is None or self._watched != began) and monotonic() - began >= _SHORT:
             others = OtherWriters()
@@ -106,7 +106,7 @@ class IdleTransaction:
     def _danger(self) -> str:
         """Why the transaction must end for the sake of the node; "" if it need not."""
         others, transaction = self._others, self._state.transaction
-        if others is None or self._watched != transaction.began or not self.is_at_stake:
+        if others is None or self._watched != transaction.began or not self.may_expire:
             return ""
         if not transaction.only_reads and others.wrote_after < self._ran:
             return ""  # its last statement may have taken the write lock

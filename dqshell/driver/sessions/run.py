@@ -30,7 +30,7 @@ from ...errors import (
     interrupted_behind,
 )
 from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT
-from ...system.interrupts import look
+from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params, Value
@@ -122,7 +122,7 @@ class Run:
         state, sender = self._state, self._sender
         retries: Retries | None = None
         while True:
-            look()
+            raise_if_interrupted()
             if state.transaction.is_lost:
                 return self.settlement.in_lost_transaction()
             connection = self._connection(is_retry=retries is not None)

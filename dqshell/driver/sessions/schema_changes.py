@@ -21,7 +21,7 @@ from .session import Session
 @contextmanager
 def keeping_copies_safe(session: Session) -> Iterator[None]:
     """Use it around changes of the schema, inside a transaction. Raises Error."""
-    was_safe = _is_at_stake(session)
+    was_safe = _may_expire(session)
     yield
     if was_safe:
         [row] = session.run(SchemaQuery(SHAPE)).fetchall()
@@ -29,7 +29,7 @@ def keeping_copies_safe(session: Session) -> Iterator[None]:
             session.run(f"PRAGMA schema_version={next_unvacuumed_version(row)}")
 
 
-def _is_at_stake(session: Session) -> bool:
+def _may_expire(session: Session) -> bool:
     if not session.kind.may(CRASHES_ON_DUMP):
         return False
     return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0]).was_never_vacuumed

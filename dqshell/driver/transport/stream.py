@@ -9,7 +9,7 @@ from select import POLLIN, POLLOUT, poll
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
 
-from ...system.interrupts import look, wait
+from ...system.interrupts import raise_if_interrupted, wait
 from .tcp import Tcp
 
 if TYPE_CHECKING:
@@ -92,7 +92,7 @@ class Stream:
             if self._quickack:
                 self._socket.setsockopt(socket.IPPROTO_TCP, _QUICKACK, 1)  # type: ignore[arg-type]
             if not moment:
-                look()
+                raise_if_interrupted()
         return self._when_ready(self._socket.recv_into, buffer, POLLIN, timeout, moment)
 
     def _when_ready(self, do: Callable[[A], R], argument: A, events: int, timeout: float, moment: float = 0.0) -> R:

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Callable, Sequence
 
 from ...sqltext.statement import statements
-from ...system.interrupts import look
+from ...system.interrupts import raise_if_interrupted
 from .script import IN_DOUBT
 
 _OUTDATED = "If the database has changed since the SQL was generated, generate it again from the leader's directory."
@@ -30,10 +30,10 @@ def _succeeds(copy: sqlite3.Connection, lines: Sequence[str]) -> bool:
     """Run a script. The copy changes only if it succeeds, and it must commit, because that checks the foreign keys."""
     try:
         for statement in statements("\n".join(lines)):
-            look()
+            raise_if_interrupted()
             copy.execute(statement.sql).fetchall()
     except (sqlite3.Error, UnicodeError):
-        look()
+        raise_if_interrupted()
         copy.rollback()
         return False
     return True

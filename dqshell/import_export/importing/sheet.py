@@ -14,7 +14,7 @@ from zipfile import BadZipFile, ZipFile
 from ...driver import Listener, Value
 from ...errors import InterfaceError
 from ...output.output_file import OUR_SHEET
-from ...system.interrupts import look
+from ...system.interrupts import raise_if_interrupted
 from ...wording import counted
 from .dialect import Form, check_header
 from .records import Record, Records
@@ -163,7 +163,7 @@ def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
     first: int | None = None  # the leftmost column with a value
     end = 0  # behind the rightmost one
     for row in rows:
-        look()
+        raise_if_interrupted()
         filled = [place for place, value in enumerate(row) if value is not None]
         if not filled:
             continue
@@ -223,7 +223,7 @@ def _check_formulas(part: IO[bytes]) -> None:
     """Raises InterfaceError if a formula has no result, since the program that wrote it does not calculate."""
     text = b""
     while piece := part.read(_PIECE):
-        look()
+        raise_if_interrupted()
         text = text[-_LONGEST:] + piece  # overlap, because a cell may span two pieces
         if match := _NO_RESULT.search(text):
             raise InterfaceError(

@@ -10,7 +10,7 @@ from typing import BinaryIO
 from ...errors import Error, InterfaceError, reason_of
 from ...output.progress import size_of
 from ...system.environment import Reader
-from ...system.interrupts import look, wait_for_end
+from ...system.interrupts import raise_if_interrupted, wait_for_end
 
 
 class ImportSource:
@@ -66,7 +66,7 @@ class ImportSource:
 
     def read(self, size: int) -> bytes:
         if not self.is_ahead:
-            look()
+            raise_if_interrupted()
         try:
             data: bytes = self._file.read1(size)  # type: ignore[attr-defined]  # what there is by now
         except OSError as error:
@@ -85,5 +85,5 @@ class _InterruptibleReader(BufferedReader):
     """A file for a library that works for a long time. Each read checks for an interrupt, which ends that work."""
 
     def read(self, size: int | None = -1, /) -> bytes:
-        look()
+        raise_if_interrupted()
         return super().read(size)

@@ -15,7 +15,7 @@ from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.values import real_text
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
-from ...system.interrupts import look
+from ...system.interrupts import raise_if_interrupted
 from .records import Records
 
 _MOST_ZEROS = 10  # that are tried before the number of a repeated name
@@ -146,7 +146,7 @@ def column_types(
     count = 0
     columns: list[set[str]] = [set() for _ in range(width)]
     for fields in _fields(records, width):
-        look()
+        raise_if_interrupted()
         has_gaps = has_gaps and None not in fields
         for place, notations in enumerate(columns):
             if _NONE not in notations:
