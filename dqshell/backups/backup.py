@@ -31,7 +31,7 @@ from ..system import small_files
 from ..system.atomic_file import AtomicFile, MachineError, close, explained
 from ..system.interrupts import raise_if_interrupted
 from ..system.log import Logger
-from ..system.progress import ReportProgress
+from ..system.progress import ReportProgress, ignore
 from ..system.shell_command import shell_command
 from .companions import logs_of, manifest_of
 from .compressed import compress
@@ -129,7 +129,7 @@ def back_up(
     progress: ReportProgress,
     leader_of: Target | None = None,
     options: CopyOptions | None = None,
-    notice: Notice = str,
+    notice: Notice = ignore,
 ) -> Manifest:
     """Copy the node's database to the file `path`, and its description to PATH.json. Closes the connection.
 
@@ -222,7 +222,7 @@ class _Extraction(SizeCollector):
 
 
 def extract(
-    place: DataPlace, database: str, path: str, progress: ReportProgress, notice: Notice = str
+    place: DataPlace, database: str, path: str, progress: ReportProgress, notice: Notice = ignore
 ) -> tuple[Manifest, DataDirectory]:
     """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
 
@@ -280,7 +280,7 @@ def has_manifest(path: str) -> bool:
     return True
 
 
-def verify(path: str, progress: ReportProgress, notice: Notice = str, plain: str = "") -> Manifest:
+def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: str = "") -> Manifest:
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong. `plain`: the path of its content, if it is compressed."""
     manifest = read_manifest(path)

@@ -21,7 +21,7 @@ from ..driver.routing.member_releases import risk_of_another_database
 from ..driver.sessions.exactly_once.token import TABLE_EXISTS
 from ..errors import Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
 from ..system.log import Logger
-from ..system.progress import ReportProgress
+from ..system.progress import ReportProgress, ignore
 from ..system.shell_command import shell_command
 from ..wording import counted, listed, plural, readable_size
 from .batches import Batches
@@ -53,7 +53,7 @@ _NAMED = 10  # tables that a message names
 
 
 def plan(
-    session: Session, source: SqliteFile, force: bool, is_backup: bool = False, progress: ReportProgress = str
+    session: Session, source: SqliteFile, force: bool, is_backup: bool = False, progress: ReportProgress = ignore
 ) -> Restore:
     """Compare the file with the database. Raises Refused if something must not be replaced.
 

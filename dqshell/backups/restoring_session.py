@@ -18,7 +18,7 @@ from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.statement import Statement
 from ..system.log import Logger
-from ..system.progress import ReportProgress
+from ..system.progress import ReportProgress, ignore
 from .unfinished import staged_among
 
 _log = Logger(__name__)
@@ -34,7 +34,7 @@ class RestoringSession:
     """
 
     def __init__(self, session: Session) -> None:
-        self.progress: ReportProgress = str
+        self.progress: ReportProgress = ignore
         self.database = session.database
         self.schema = SchemaReader(lambda sql, params: session.run(SchemaQuery(sql), params).fetchall())
         self.retry_rule, self.load = session.retry_rule, session.load

@@ -22,7 +22,7 @@ from ..recovery.page_file import open_database, scratch_database
 from ..recovery.unknown_schema import skip_unknown
 from ..sqltext.schema import SchemaObject
 from ..system.interrupts import forget, note, raise_if_interrupted
-from ..system.progress import ReportProgress
+from ..system.progress import ReportProgress, ignore
 from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART
@@ -83,7 +83,7 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 def open_file(path: str, address: str) -> Iterator[FileNode]:
     """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error."""
     with ExitStack() as stack:
-        with unpacked(path, str) as plain:  # a copy has no name afterwards, so even kill -9 leaves nothing of it
+        with unpacked(path, ignore) as plain:  # a copy has no name afterwards, so even kill -9 leaves nothing of it
             file = stack.enter_context(open(plain, "rb", buffering=0))
             options = "mode=ro" if plain == path else "mode=ro&immutable=1"
             connection = stack.enter_context(closing(open_database(plain, options)))

@@ -18,7 +18,7 @@ from ..data_directory.pages import SizeCollector
 from ..data_directory.start import Start
 from ..driver import VOTER
 from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
-from ..system.progress import ReportProgress
+from ..system.progress import ReportProgress, ignore
 from ..wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, application_of, owner_of, steady, why_running
@@ -50,7 +50,10 @@ class Inspection:
 
 
 def inspect(
-    place: DataPlace, library: Callable[[], str] = str, progress: ReportProgress = str, cluster: str | None = None
+    place: DataPlace,
+    library: Callable[[], str] = lambda: "",
+    progress: ReportProgress = ignore,
+    cluster: str | None = None,
 ) -> Inspection:
     """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the
     application that the user named.

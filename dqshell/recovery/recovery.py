@@ -21,7 +21,7 @@ from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
 from ..system.atomic_file import explained
 from ..system.log import Logger
-from ..system.progress import ReportProgress
+from ..system.progress import ReportProgress, ignore
 from ..system.shell_command import shell_command
 from ..wording import listed
 from . import recover_directory
@@ -251,7 +251,7 @@ class Recovery:
             return new_app_files(target.directory.files, self.after)
 
 
-def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
+def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
@@ -304,7 +304,7 @@ def plan(
     keep: Sequence[str],
     moves: Mapping[str, str],
     cluster: str | None = None,
-    library: Callable[[], str] = str,
+    library: Callable[[], str] = lambda: "",
     variables: Mapping[str, str] | None = None,
 ) -> Recovery:
     """Choose the newest directory, and plan the new cluster.

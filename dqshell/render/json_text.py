@@ -96,7 +96,7 @@ class JsonLines(Json):
 
 def json_of(cell: dict[str, Value] | tuple[Value, ...]) -> str:
     """A nested object or list as text, for formats that have none."""
-    return _without_surrogates(Json(Settings(), str).nested(cell))
+    return _without_surrogates(Json(Settings(), lambda _text: None).nested(cell))
 
 
 def _without_surrogates(text: str) -> str:

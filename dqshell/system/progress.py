@@ -11,6 +11,10 @@ PREPARING = 120.0  # seconds for a node to send the first byte, because it copie
 _INTERVAL = 0.2  # seconds between two reports
 
 
+def ignore(_text: str) -> None:
+    """The callback for progress or notices that nobody is to see."""
+
+
 class Throttle:
     """Lets work report its progress a few times a second, and not in its `first` seconds."""
 
