@@ -17,6 +17,14 @@ _LEFT_OUT = re.compile(
 _INCIDENTAL = re.compile(
     r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$|@pytest\.mark\.(slow|sampled|thorough)"
 )
+_RENAMED = {
+    "copies": "backups",
+    "datadir": "recovery",
+    "files": "import_export",
+    "past": "history",
+    "products": "applications",
+    "storage": "data_directory",
+}
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _UNFIT = "replaces a part of the program, or waits for the words of a message"
 
@@ -41,13 +49,21 @@ def unchanged_files(tree: Path, today: Path) -> set[str]:
     The examples of the manual are not in their test's file, so that never counts.
     """
     names = {file.relative_to(tree).as_posix() for file in tree.glob("tests/**/test_*.py")} - {"tests/test_readme.py"}
-    kept = (name for name in names if (today / name).exists())
-    return {name for name in kept if _substance(today / name) == _substance(tree / name)}
+    kept = (name for name in names if (today / _renamed(name)).exists())
+    return {name for name in kept if _substance(today / _renamed(name)) == _substance(tree / name)}
+
+
+def _renamed(text: str) -> str:
+    """A path or a line of code, with today's names for the folders of tests."""
+    return re.sub(r"(?<=\btests[./])\w+", lambda folder: _RENAMED.get(folder[0], folder[0]), text)
 
 
 def _substance(file: Path) -> list[str]:
     """The lines of a file of tests, without comments, imports from private modules, and marks of its speed."""
-    return [line for line in ast.unparse(ast.parse(file.read_bytes())).splitlines() if not _INCIDENTAL.match(line)]
+    code = _renamed(ast.unparse(ast.parse(file.read_bytes())))
+    lines = [line for line in code.splitlines() if not _INCIDENTAL.match(line)]
+    imports = [line for line in lines if line.startswith("from ")]  # their order follows the names of the folders
+    return sorted(imports) + [line for line in lines if line not in imports]
 
 
 def _is_promised(test: str, reached: set[str]) -> bool:
