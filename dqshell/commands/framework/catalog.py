@@ -43,7 +43,7 @@ _ENTRIES = (
     CommandEntry("Maintain", "rolling-restart", "cluster.rolling", "restart the nodes, one at a time", at_prompt=True),
     CommandEntry("Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", at_prompt=True),
     CommandEntry("Maintain", "undrain", "cluster.maintenance", "put a drained node back into service", at_prompt=True),
-    CommandEntry("Maintain", "transfer", "cluster.membership", "move the leadership to another voter", at_prompt=True),
+    CommandEntry("Maintain", "transfer", "cluster.transfer", "move the leadership to another voter", at_prompt=True),
     CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", at_prompt=True),
     CommandEntry("Maintain", "remove", "cluster.membership", "remove a node from the cluster", at_prompt=True),
     CommandEntry(

@@ -1,0 +1,70 @@
+"""Move the leadership to another voter."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import click
+
+from ...cluster.leadership import transfer as moving
+from ...driver import VOTER
+from ..framework.call import Call
+from ..framework.options import dry_run_option, show_options, yes_option
+from ..framework.parsing import Command, Kind
+from ..framework.result import Result
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("voter", type=Kind("VOTER"), required=False)
+@click.option("--expect-leader", type=Kind("NODE"), help="do nothing, and exit with 7, if another node leads now")
+@click.option("--away-from", type=Kind("NODE"), help="do nothing if this node does not lead now")
+@yes_option
+@dry_run_option
+@show_options
+def transfer(
+    call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None
+) -> Result | None:
+    """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. A unique beginning
+    of an address or id is enough, unless it is itself an IP address.
+
+    Without VOTER, dqshell chooses one. It follows the settings preferred_leaders and never_lead, and otherwise prefers
+    a voter that answers quickly and is in another failure domain. If that voter cannot take over, it tries the next
+    one.
+
+    The command waits until the new leader and a majority of the voters confirm the transfer, for at most `--wait`
+    seconds.
+
+    Examples:
+      dqshell transfer
+      dqshell transfer --yes 10.0.0.2:9001
+      dqshell transfer --yes --away-from self
+    """
+    operator = call.operator()
+    console, target = operator.console, operator.target
+    plan = moving.plan(operator.survey(), voter, expected=expect_leader, away_from=away_from, policy=operator.policy)
+    before, chosen = operator.known_members(), plan.next_leader.address
+    result = partial(operator.result, before=before, leader=chosen, leaderless_ms=None)
+    if plan.is_done:
+        return result(f"{chosen} leads already", steps=[], after=before)
+    operator.warn_if_taken_back([(chosen, VOTER)])
+    text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
+    if operator.dry_run:
+        planned = [one.changed(leads=one.address == chosen) for one in before]
+        return result(text, steps=[f"move the leadership to {chosen}"], after=planned)
+    console.confirm(text)
+    leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
+    what = (
+        f"no leader for {gap:.0f} ms"
+        if gap is not None
+        else "though not by this request alone, so the time without a leader is unknown"
+    )
+    moved = result(
+        f"{plan.leader.address} -> {leader}, {what}",
+        steps=[f"move the leadership to {leader}"],
+        after=operator.members_afterwards(),
+        leader=leader,
+        leaderless_ms=None if gap is None else round(gap),
+    )
+    call.show(moved)  # first, because the session of a prompt may fail to follow
+    call.leadership_moved()
+    return None
