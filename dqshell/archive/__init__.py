@@ -1,4 +1,4 @@
-"""Keep the past of a cluster's databases for longer than its nodes do.
+"""Keep the history of a cluster's databases for longer than its nodes do.
 
 An archive is a folder with the files of a data directory, compressed: metadata, snapshots, and segments of the log. So
 the code that reads a node's directory reads an archive, too (see recovery/packed.py).

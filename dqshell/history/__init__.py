@@ -1,11 +1,11 @@
-"""Read the past of a cluster's databases from a node's data directory, whether the node runs or not.
+"""Read the history of a cluster's databases from a node's data directory, whether the node runs or not.
 
 The log holds whole pages for every transaction. So it tells which rows each one has changed, with their old and new
 values, and any moment can be rebuilt.
 
     log         the entries of a directory: their terms, and between which times they were written
     outline     what the entries of a segment do, so that an archive need not be unpacked
-    reach       how far back a directory knows the past
+    reach       how far back a directory knows the history
     moment      the pages of the databases as of one entry
     history     what happened, entry by entry, and about when
     clock       estimates the times of entries

@@ -111,7 +111,7 @@ def _check_namespace(draft: Draft, source: Kine, namespace: str) -> None:
     draft.warnings.append(f"its namespace {namespace} does not exist: create it with kubectl")
 
 
-# The past.
+# The history.
 
 
 def _is_active(row: Row | None) -> bool:
