@@ -458,3 +458,12 @@ def test_addresses_of_others_are_seen() -> None:
     found = [address for _, address in foreign_addresses(wrong)]
     assert found == ["a:1", "127.0.0.1:1", "n{}:1", "10.0.0.1", "192.0.2.{}", "[::1]:9", "h.example:80"]
     assert foreign_addresses("""dial("a.invalid:1", f"n{n}.invalid:1", f"127.0.0.1:{port}", "at 12:30")""") == []
+
+
+def test_the_questions_of_the_developers_page_lead_to_code_that_exists() -> None:
+    root = Path(__file__).parent.parent
+    page = (root / "docs/internals/development.md").read_text("utf-8")
+    answers = re.findall(r"\? \| `(.+)` \| `(.+)` \|", page)
+    assert len(answers) > 10
+    for file, name in answers:
+        assert re.search(rf"(def|class) {name}\b", (root / "dqshell" / file).read_text("utf-8")), (file, name)
