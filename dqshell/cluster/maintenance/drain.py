@@ -157,7 +157,7 @@ def perhaps_shutting_down(members: Members) -> dict[str, str]:
         when = drain_records.early_undrain(member, members)
         if when is not None and time() - when < _SHUTDOWN and member.online and not member.drained:
             found[member.address] = (
-                f"{member.address} was undrained {ago(time() - when)} before it had restarted, so it may still be "
+                f"{member.address} was undrained {ago(time() - when)}, without having restarted, so it may still be "
                 "shutting down"
             )
     return found

@@ -333,9 +333,9 @@ def _remedy(recovery: Recovery) -> str:
         return "If this recovery was already done on another machine, follow the steps that were printed there."
     if recovery.splits_the_cluster and (len(recovery.before) > 1 or not recovery.running):
         return (
-            "A recovery would split it. Start this node as it is, or replace it if it is damaged or has moved. For a "
-            "drill, recover a copy, and give it an unused address with --move. To recover all the same, first stop the "
-            "nodes on all machines."
+            "A recovery would split the cluster in two. Start this node as it is, or replace it if it is damaged or "
+            "has moved. To practise, recover a copy, and give it an unused address with --move. To recover anyway, "
+            "first stop the nodes on all machines."
         )
     if recovery.running and recovery.is_drill:
         return f"If {recovery.target.shown} is a copy that no node uses, add --force."

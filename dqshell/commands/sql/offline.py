@@ -165,7 +165,7 @@ class Offline:
         if amendment.shrinks and not unsafe:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")
-        console.caveat(f"what only other nodes have will be lost; `{inspect}` finds the newest data")
+        console.caveat(f"changes that only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
         backup, voters = amendment.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
         show_steps(console, f"written: {directory}", _restart_steps(directory, voters))

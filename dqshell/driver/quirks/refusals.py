@@ -23,7 +23,7 @@ MAX_DATABASE_NAME = 500  # bytes; from 512 on, servers close the connection or c
 _OFF = ("0", "off", "no", "false")
 _ON = ("1", "on", "yes", "true")
 
-_MANAGED = "dqlite manages this by itself, and this server refuses it, or crashes on it or at a later write"
+_MANAGED = "dqlite manages this itself, and this server would reject the statement, or crash now or at a later write"
 # Dangerous PRAGMAs: the arguments that are safe (None: no argument), the servers that it concerns (None: all), and the
 # reason. Other servers refuse the dangerous forms themselves.
 _DANGEROUS: dict[str, tuple[tuple[str | None, ...], Releases | None, str]] = {
@@ -97,12 +97,13 @@ def check_statement(statement: Statement, kind: Releases) -> None:
     elif statement.verb == "ATTACH" and not _attaches_memory(statement) and kind.may(CRASHES_ON_FILES):
         raise _refusal(
             "ATTACH is refused: a write to an attached database fails on this server, or crashes it",
-            "Open the other database by itself.",
+            "Open the other database in a separate session.",
         )
     elif statement.verb == "VACUUM" and kind.may(CANNOT_SHRINK):
         raise _refusal(
-            "VACUUM is refused: this server may never make a backup or a snapshot again, and then lose the cluster",
-            "Leave it out: new rows use the free pages. dqlite 1.18.2 and later can do it.",
+            "VACUUM is refused: after it, this server may be unable to make backups or snapshots, and you could lose "
+            "the cluster",
+            "Leave it out: new rows reuse the free pages. VACUUM works on dqlite 1.18.2 and later.",
         )
 
 
