@@ -229,7 +229,7 @@ CLUSTER = _table(
     Key(
         "exactly_once",
         FLAG,
-        "find out whether a commit whose answer was lost was applied; this keeps a table in the database",
+        "if a commit gets no answer, find out whether it was applied; this keeps a table in the database",
         False,
     ),
     Key(
@@ -248,8 +248,9 @@ CLUSTER = _table(
     Key(
         "idle_timeout",
         SECONDS,
-        "seconds after which a transaction without a statement or a fetch is rolled back; 0 for never. By default, "
-        "only a reader is, on dqlite 1.18.2 and later: after 30 s at the prompt, and elsewhere if others write much",
+        "roll back a transaction that runs no statement and fetches no rows for this many seconds; 0 for never. By "
+        "default, this happens only on dqlite 1.18.2 and later, to a transaction that has only read: at the prompt "
+        "after 30 s, and in scripts and programs if other clients write a lot",
     ),
     Key("preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"),
     Key("never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"),

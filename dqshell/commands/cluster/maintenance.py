@@ -44,8 +44,9 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
     its place, if there is one. In LXD, MicroK8s and similar applications, the roles are left to the application.
 
-    The result says "can go down" only if the other voters were shown to commit without NODE. If NODE stays a voter,
-    that takes a quorum check, which makes enough of the other voters the leader in turn. If the check fails, the
+    The result says "can go down" only if dqshell has checked that the other voters can commit without NODE. If NODE
+    stays a voter, this needs a quorum check, which moves the leadership from one of the other voters to the next, until
+    enough of them have led. If the check fails, the
     exit code is 7. It is skipped with --no-proof, in a script without --yes, and if it might harm the leader; the
     result then says "not proven". With `-f json`, the key "proven" tells whether the node can go down.
 
@@ -177,14 +178,14 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
     the roles that `drain` has changed, and waits until the node has caught up. Run it on the machine where you ran
-    `drain`. If a rolling restart has stopped at NODE, this gives that run up.
+    `drain`. If a rolling restart has stopped at NODE, undrain cancels that run, so the next one starts over.
 
     It does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because its
     machine may still be shutting down.
 
     If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
-    DATABASE (by default the configured one), and waits until NODE's copy has it. Without DATABASE, or where a copy may
-    crash the node, the test is skipped, with a notice.
+    DATABASE (by default the configured one), and waits until NODE's copy has it. If no database is named or configured,
+    or if asking for a copy may crash the node, the test is skipped, with a notice.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001

@@ -115,7 +115,10 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
     "--max-latency", type=Kind("MS", MILLISECONDS.parse), help="report a voter that takes longer than this to answer"
 )
 @click.option(
-    "--directory", type=DIRECTORY, help="the local node's data directory, to tell its faults and when it voted"
+    "--directory",
+    type=DIRECTORY,
+    help="the local node's data directory, to check it for faults; -f prometheus also reads the time of the last "
+    "election from it",
 )
 @click.option(
     "--cluster-label", type=Kind("NAME"), help="with -f prometheus: the label `cluster`  [default: the name after -C]"
@@ -157,9 +160,10 @@ def health(
     cause.
 
     The node on this machine is also checked for a disk that is full or read-only, a join that cannot succeed, and files
-    that were cloned from another machine. Its directory is that of --directory, of the application, or of the
-    cluster.yaml that names the servers. With dqlite 1.16.5 or later, root also finds that of a running program made
-    with go-dqlite. The disks of other machines are not checked.
+    that were cloned from another machine. For that, dqshell needs the node's data directory. It uses --directory, the
+    application's directory, or the folder of the cluster.yaml that names the servers. If you run it as root, it also
+    finds the directory of a running program made with go-dqlite, on dqlite 1.16.5 or later. The disks of other machines
+    are not checked.
 
     Examples:
       dqshell health

@@ -73,7 +73,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     succeeds.
 
     dqshell watches the node itself, and does not rely on the exit code of --exec. If that command fails, you get a
-    warning, and without --yes also the question whether to go on. Each node has 900 seconds to restart, and as many to
+    warning. Without --yes, you are also asked whether to go on. Each node has 900 seconds to restart, and 900 more to
     become ready; --wait changes that.
 
     The run stops at the first problem, and shows the state of each node. Run it again on the same machine to

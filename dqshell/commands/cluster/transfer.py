@@ -25,7 +25,7 @@ def transfer(
     call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None
 ) -> Result | None:
     """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. A unique beginning
-    of an address or id is enough, unless it is itself an IP address.
+    of an address or id is enough. A whole IP address must match exactly: 10.0.0.2 never selects 10.0.0.21.
 
     Without VOTER, dqshell chooses one. It follows the settings preferred_leaders and never_lead, and otherwise prefers
     a voter that answers quickly and is in another failure domain. If that voter cannot take over, it tries the next

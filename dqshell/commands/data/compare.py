@@ -44,7 +44,8 @@ def compare(
     it does not catch up, or does not answer, the exit code is 1.
 
     Before it reports a difference, it makes a test write that changes no row and no table, and checks that the node
-    applies it. --readonly forbids the test write, so a difference then counts only while others write.
+    applies it. --readonly forbids the test write, so only the writes of other clients can then show that the node is up
+    to date. Without such writes, dqshell cannot tell whether the node differs or only lags behind, and exits with 1.
 
     Each node copies the whole database in its memory, and serves no other client meanwhile. The nodes are asked one
     after another. The leader is asked once for each of them, and more often if something seems to differ.

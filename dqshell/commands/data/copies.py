@@ -116,9 +116,11 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
     A database that already has tables is replaced only with --force.
 
     A small file is restored in one transaction, and other writers wait for it. A large file is loaded beside the old
-    tables, and takes their place in one transaction. So the database has its old content or the new one, however the
-    restore ends, but it keeps the size of both. With --save-first, or if there is no room for both, the old content is
-    first saved to a file, and then dropped.
+    tables, and takes their place in one transaction. So even if the restore fails, the database has either its old
+    content or the new one. But after a large file, it stays as large as both together.
+
+    With --save-first, the old content is instead saved to a file, and dropped before the new one is loaded. That also
+    happens with a large file if the database would grow beyond 450 MiB, or has auto_vacuum=FULL.
 
     Examples:
       dqshell restore library.db library

@@ -95,9 +95,9 @@ def settle(call: Call) -> ExitCode:
 
     A transaction is in doubt if its outcome is unknown. --exactly-once records such transactions on this machine.
 
-    If you name no cluster, the transactions of all clusters are settled. Each cluster is reached as before: by its
-    name, or with the same certificate files. Keys that were not given as files, and --insecure, are not recorded. If
-    they are needed, a message says what to type.
+    If you name no cluster, the transactions of all clusters are settled. dqshell connects to each cluster as it
+    did when the transaction ran: by its name, or with the same certificate files. Keys that were not given as
+    files, and --insecure, are not recorded. If they are needed, a message says what to type.
 
     Exits with 5 if an outcome is still unknown, with 4 if a transaction was not applied, and with 0 otherwise.
 

@@ -53,7 +53,7 @@ _ENTRIES = (
         "Maintain",
         "weight",
         "cluster.membership",
-        "set a node's weight; the lightest vote first",
+        "set a weight; lower ones become voters first",
         at_prompt=True,
     ),
     CommandEntry("Recover", "inspect", "recovery.inspection", "check a node's data directory, and show what it holds"),

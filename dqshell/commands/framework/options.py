@@ -162,7 +162,7 @@ format_option = click.option(
     "-f",
     "--format",
     type=Kind("MODE", _read_mode),
-    help=f"how results look, as for .mode: {', '.join(sorted(MODE_NAMES))}, or one of tabulate's",
+    help=f"how results look, as for .mode: {', '.join(sorted(MODE_NAMES))}, or a format of the tabulate library",
 )
 directory_option = click.option(
     "--directory",
@@ -172,14 +172,14 @@ directory_option = click.option(
 yes_option = click.option("-y", "--yes", is_flag=True, help="answer all questions with yes")
 dry_run_option = click.option("--dry-run", is_flag=True, help="only show what would be done")
 force_option = click.option(
-    "--force", is_flag=True, help="ignore safety checks; this does not answer questions, as --yes does"
+    "--force", is_flag=True, help="ignore safety checks; to skip the questions, also give --yes"
 )
 busy_timeout_option = _setting_option("--busy-timeout SECONDS")
 statement_timeout_option = click.option(
     "--statement-timeout",
     type=Kind("SECONDS", SECONDS.parse),
-    help="how long to wait for a statement at most; the node may go on with it  [default: none; in a script, 600 "
-    "without any answer]",
+    help="stop waiting for a statement after this time; the node may keep running it  [default: no limit, but a "
+    "script gives up after 600 s without any answer]",
 )
 fresh_option = _setting_option("--fresh")
 exactly_once_option = _setting_option("--exactly-once")
@@ -188,7 +188,7 @@ exactly_once_option = _setting_option("--exactly-once")
 _MODES = "ascii box column csv html json line list markdown quote table tabs".split()
 output_options = together(
     format_option,
-    click.option("-H", "--headers", is_flag=True, help="show column names also where they are off by default"),
+    click.option("-H", "--headers", is_flag=True, help="show column names, even in formats such as csv"),
 )
 # Every command with -c or -s needs all of these, or click reads -csv as "-c sv".
 sqlite3_options = together(
@@ -268,8 +268,9 @@ sql_options = together(
         "--param",
         type=Kind("NAME=VALUE", parameter),
         multiple=True,
-        help="a value for :NAME, @NAME or $NAME in statements (or for ?N): text, unless it is a number as SQLite "
-        "writes it, 'text' or x'blob'; NAME:text=VALUE is always text, and NAME:null is NULL",
+        help="a value for :NAME, @NAME or $NAME in statements (or for ?N). VALUE is taken as text, unless it is a "
+        "plain number (7 or 1.5, but not 007) or an SQL literal ('text' or x'blob'). "
+        "NAME:text=VALUE is always text, and NAME:null is NULL",
     ),
     click.option("--transaction", is_flag=True, help="run all statements in one transaction: all are applied, or none"),
     click.option(

@@ -79,7 +79,7 @@ def archive(
     regularly, or use --every. Each run prints the period that the archive can restore. The exit code is 1 as long as
     the archive has a gap that you have not accepted.
 
-    The archive also keeps the files that make up this member of its application, such as certificates. To come back on
+    The archive also keeps the files that identify this member to its application, such as certificates. To come back on
     a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere.
 
     TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO

@@ -32,8 +32,9 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     At the prompt, the format of the file is detected, as by `dqshell import`. Use -H if the first record has the names
     of the columns, or name them with --columns.
 
-    In a script, the command works as in sqlite3, unless you give -H or --columns. It also does with --ascii, --schema
-    or -v. Then the current mode, --csv or --ascii decides how fields and records are separated. -v shows more details.
+    In a script, the command works as in sqlite3, unless you give -H or --columns. With --ascii, --schema or -v, it
+    works as in sqlite3 at the prompt, too. In both cases, the current mode, --csv or --ascii decides how fields and
+    records are separated. -v shows more details.
 
     --skip N leaves out the first N records. A missing table is created, and the first record names its columns. FILE
     may be |COMMAND. Unless a transaction is open, the rows are committed 10,000 at a time.
