@@ -120,7 +120,7 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
     content or the new one. But after a large file, it stays as large as both together.
 
     With --save-first, the old content is instead saved to a file, and dropped before the new one is loaded. That also
-    happens with a large file if the database would grow beyond 450 MiB, or has auto_vacuum=FULL.
+    happens if each of them is above 16 MiB, and the database would grow beyond 450 MiB or has auto_vacuum=FULL.
 
     Examples:
       dqshell restore library.db library
