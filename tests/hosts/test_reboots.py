@@ -59,8 +59,8 @@ def test_a_rolling_restart_from_the_leaders_machine_and_a_clone(incus: Incus, ra
         enter(screen, "y\n", until=f"[3/3] {own.name}: running the command")
         own.wait_until_up(2)
     health = line("operations", "sudo dqshell -C lxd health", names)
-    wait_for(lambda: own.run(health, code=None).code == 0, "a green cluster")
-    said = own.run(health).out
+    # It may not stay green: the heartbeat from before the reboot can expire just before the next one comes.
+    said = wait_for(lambda: (done := own.run(health, code=None)).code == 0 and done.out, "a green cluster")
     assert "undrain" not in said
     with own.terminal() as screen:
         enter(screen, f"{advised(said)}\n", until="without another restart. Go on? [y/N]")
