@@ -40,6 +40,7 @@ class ChosenSettings:
     def __init__(self, keys: Mapping[str, Key], name: str | None = None) -> None:
         self.name = name  # of the cluster, if it was chosen by name
         self.notices: list[str] = []  # about settings that were left out
+        self.typed: dict[str, Setting] = {}  # those that the user has given as options, or later at the prompt
         self._keys = keys
         self._values: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
         self._lasting: set[str] = set()  # the keys that the file or the profile sets
@@ -211,6 +212,7 @@ def cluster(
     if options.get("cluster") is not None:  # the other variables are about another cluster
         exported = {key: value for key, value in exported.items() if key == "read_only"}
     chosen = ChosenSettings(CLUSTER, named(options, variables))
+    chosen.typed = dict(given)
     chosen.add(given, lambda key: _flag_of(key, given[key]))
     chosen.add(exported, lambda key: CLUSTER[key].variable)
     if chosen.name is not None:

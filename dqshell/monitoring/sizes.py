@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..driver import Limits, Session
+from ..driver import Limits, Listener, Session
 from .context import Context
 
 STEP = 2.0
@@ -14,11 +14,10 @@ def open_database(context: Context, leader: str, name: str) -> Session:
 
     It never creates the database, but raises Refused at the first statement.
     """
-    return Session(
-        [leader],
+    return context.target.reached_through([leader]).session(
         name,
+        Listener(),
         limits=Limits(step=STEP, wait=STEP, busy=0.0, statement=STEP),
-        network=context.target.network,
         readonly=True,
         create=False,
         databases=context.known_databases(),

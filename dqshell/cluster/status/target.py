@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from ...driver import Limits, Listener, Network
@@ -31,47 +33,66 @@ class Target:
     silence       nodes that have not answered this command; see probe.py
     cut_off       voters that do not name the leader, with the time that each has to hear of it
     application_list  the application's own list of members, as this command has last read it; see Observer.look
+
+    `limits`, `readonly` and `may_create` are the user's settings, which hold in every `session`.
     """
 
     def __init__(
-        self, addresses: Sequence[str], network: Network, wait: float = 15.0, listed: Mapping[int, str] | None = None
+        self,
+        addresses: Sequence[str],
+        network: Network,
+        wait: float = 15.0,
+        listed: Mapping[int, str] | None = None,
+        *,
+        limits: Limits | None = None,
+        readonly: bool = False,
+        may_create: bool = True,
     ) -> None:
         self.addresses = addresses
         self.network = network
         self.wait = wait
         self.listed = listed or {}
+        self._limits = limits or Limits()
+        self._readonly = readonly
+        self.may_create = may_create
         self.silence: dict[str, Any] = {}
         self.cut_off: dict[str, Deadline] = {}
         self.application_list = ApplicationList()
 
     @classmethod
     def of(cls, session: Session) -> Target:
-        """The cluster of a session."""
-        return cls(session.addresses, session.network, session.limits.wait)
+        """The cluster of a session, with the settings that the session has now."""
+        return cls(
+            session.addresses,
+            session.network,
+            session.limits.wait,
+            limits=session.limits,
+            readonly=session.readonly,
+            may_create=not session.creation.is_forbidden,
+        )
 
     def reached_through(self, addresses: Iterable[str]) -> Target:
         """The same cluster, starting with other addresses."""
-        same = Target(list(dict.fromkeys(addresses)), self.network, self.wait, self.listed)
-        same.silence = self.silence
-        same.cut_off = self.cut_off
-        same.application_list = self.application_list
+        same = copy(self)
+        same.addresses = list(dict.fromkeys(addresses))
         return same
 
     @property
     def limits(self) -> Limits:
-        """The time limits for a session."""
-        return Limits(step=self.network.timeout, wait=self.wait)
+        """The time limits for a new session, which may change them."""
+        return replace(self._limits, step=self.network.timeout, wait=self.wait)
 
-    def session(self, database: str, listener: Listener, **options: Any) -> Session:
-        """A session on a database of this cluster, and no other. `options` are passed to Session."""
+    def session(self, database: str | None, listener: Listener, **options: Any) -> Session:
+        """A session on a database of this cluster. Commands make none in another way, so that no setting is forgotten.
+
+        `options` are passed to Session, and take the place of the settings.
+        """
         from ...driver import Session
 
-        return Session(
-            self.addresses,
-            database,
-            limits=self.limits,
-            network=self.network,
-            listener=listener,
-            same_cluster_only=True,
-            **options,
-        )
+        settings: dict[str, Any] = {
+            "limits": self.limits,
+            "readonly": self._readonly,
+            "create": None if self.may_create else False,
+            "same_cluster_only": True,
+        }
+        return Session(self.addresses, database, network=self.network, listener=listener, **settings | options)

@@ -53,7 +53,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
         return
     from ...monitoring.watch import watch as show
 
-    # At the prompt, the session has only addresses.
+    # At the prompt, .connect may have left the servers of the settings.
     name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
     try:
         show(call.console, call.target, watch, exec, name or ",".join(call.target.addresses))

@@ -66,12 +66,15 @@ def _query_all(call: Call, all_models: Sequence[Model], query: str) -> ExitCode:
             if names.count(model.name) > 1:  # models of different owners may have the same name
                 label = model.full_name
             known = call.known_databases()
-            with call.target.session(model.database, console, readonly=True, databases=known) as session:
+            # A reader creates nothing, and a model without tables must not end the query of the others.
+            with call.target.session(model.database, console, readonly=True, create=None, databases=known) as session:
                 try:
                     table.add(label, session, query)
                 except ProgrammingError as error:
                     failures.append(f"{label}: {error.message}")
-                if doubt := session.doubt():
+                if call.must_be_fresh:
+                    session.confirm()
+                elif doubt := session.doubt():
                     console.notice(f"the rows of {label} may be out of date: {doubt}")
     finally:
         table.finish()

@@ -18,7 +18,7 @@ from ...backups.unfinished import restore_command
 from ...cluster.readiness.application import wait_after_restore
 from ...driver import Session
 from ...driver.routing.member_releases import risk_of_another_database
-from ...errors import Error, ExitCode, InterfaceError, Interrupted
+from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
 from ...import_export.importing.tokens import Tokens
 from ...output.console import Console
 from ...system import directories
@@ -33,6 +33,7 @@ from .backing_up import from_cluster
 def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool, save_first: bool) -> Result:
     console, _ = call.console, call.target  # a read-only cluster is refused before the file is read
     with _open(call, file) as source, _session(call, database) as session:
+        _check_may_create(call, session)
         # A pipe brings no manifest, and what `backup -` has written must come back as it was.
         is_backup = source.is_piped or backup.has_manifest(file)
         members = MemberCheck(session, source, console.warning)
@@ -76,6 +77,15 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
     return result
 
 
+def _check_may_create(call: Call, session: Session) -> None:
+    """Refuse before the plan is made, because even a dry run may open the database."""
+    if session.creation.is_forbidden and (session.is_missing() or session.is_new()):
+        raise Refused(
+            f"there is no database {session.database!r}, and none may be created ({call.chosen.origin('create')})",
+            advice="Nothing was restored. Check the name. If it is right, run the restore without that setting.",
+        )
+
+
 def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: str = "") -> Result:
     return Result.change(
         text,
@@ -117,7 +127,6 @@ def _session(call: Call, database: str) -> Session:
     return call.target.session(
         database,
         call.console,
-        readonly=call.readonly,
         exactly_once=call.exactly_once,
         journal=call.journal,
         consent=call.console.confirm if call.exactly_once else None,

@@ -57,7 +57,7 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
     if where:  # only removing is a change; listing is not
         call.changes = "sessions"
     console = call.console
-    with call.target.session(database, console, readonly=call.readonly, databases=call.known_databases()) as session:
+    with call.target.session(database, console, databases=call.known_databases()) as session:
         rows = []
         if session.run(TABLE_EXISTS).fetchall():
             sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {where} ORDER BY used DESC, id"

@@ -207,7 +207,20 @@ class Call:
         network.application = application_of(chosen, self.environment.variables)
         network.remembered = Remembered(settings.remembered())
         network.lost_locks = LostLocks(settings.lost_locks())
-        return Target(network.via.as_members(addresses), network, chosen.seconds("wait"), servers.listed)
+        return Target(
+            network.via.as_members(addresses),
+            network,
+            chosen.seconds("wait"),
+            servers.listed,
+            limits=Limits(
+                busy=chosen.seconds("busy_timeout"),
+                statement=self.values.get("statement_timeout") or None,
+                silence=None if self.environment.interactive else SILENCE,
+                idle=idle_limit(chosen),
+            ),
+            readonly=self.readonly,
+            may_create=chosen["create"] is not False,
+        )
 
     @property
     def names_cluster(self) -> bool:
@@ -252,7 +265,7 @@ class Call:
         """Which nodes should lead, and which database is the application's, according to the settings."""
         from .operator import policy_of
 
-        policy = policy_of(None if self.at_prompt else self.chosen, self.console, self.known_databases())
+        policy = policy_of(self.chosen, self.known_databases())
         policy.database = self.database or ""
         return policy
 
@@ -315,29 +328,19 @@ class Call:
         return Databases(settings.databases(), usual, vouched=usual if is_meant and not must_not_create else [])
 
     def session(self, database: str | None, asks: bool = True) -> Session:
-        """A session for these options. `asks`: ask before creating a table for commit tokens."""
-        from ...driver import Session
+        """The target's session for the user's statements, whose results the console shows.
 
+        `asks`: ask before creating a table for commit tokens.
+        """
         cluster = self.target
         console = self.console
         console.listed = cluster.listed
         console.must_be_fresh = self.must_be_fresh
-        session = Session(
-            cluster.addresses,
+        session = cluster.session(
             database,
-            limits=Limits(
-                step=cluster.network.timeout,
-                wait=cluster.wait,
-                busy=self.chosen.seconds("busy_timeout"),
-                statement=self.values.get("statement_timeout") or None,
-                silence=None if self.environment.interactive else SILENCE,
-                idle=idle_limit(self.chosen),
-            ),
-            network=cluster.network,
-            listener=console,
+            console,
             same_cluster_only=not self.environment.interactive,
             unsafe=bool(self.values.get("unsafe")),
-            readonly=self.readonly,
             exactly_once=self.exactly_once,
             journal=self.journal,
             consent=console.confirm if asks else None,
@@ -364,6 +367,7 @@ class AtPrompt(Call):
         super().__init__(shell.console.environment, values)
         self._session = session = shell.session
         self.console = shell.console
+        self.chosen = shell.chosen
         self.target = Target.of(session)
         if values.get("wait") is not None:
             self.target.wait = values["wait"]

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from click import Option
 
 from ...config.schema import FLAG
+from ...config.settings import ChosenSettings
 from ...driver import Session, Value
 from ...errors import InterfaceError, Refused
 from ...output.console import Console
@@ -28,6 +29,7 @@ from .words import split_words
 class Shell(Protocol):
     """The parts of the interpreter that a command may use."""
 
+    chosen: ChosenSettings
     console: Console
     left_with: int | None
     failures: Failures

@@ -21,11 +21,9 @@ from ...cluster.planning.remedy import remedy
 from ...cluster.status.node import View
 from ...cluster.status.quorum import Member, Standing
 from ...cluster.status.target import Target
-from ...config import settings
 from ...config.settings import ChosenSettings
 from ...driver import SPARE, VOTER, role_name
 from ...driver.routing.cluster_cache import Databases
-from ...driver.routing.from_settings import select
 from ...errors import NoLeader, Refused, Unavailable
 from ...output.console import Console
 from .result import Result, Row
@@ -251,20 +249,10 @@ def _taken_back(application: Application, why: str, advice: str) -> Refused:
     return Refused(f"not done: {application.title} {why}", advice=f"{advice}\n  --force does it anyway.")
 
 
-def policy_of(chosen: ChosenSettings | None, console: Console, databases: Databases) -> Policy:
-    """The rules for the leadership in a cluster's settings. Raises ConfigurationError.
-
-    `chosen` is None at the prompt, which keeps only the name of its cluster, if it has one.
-    """
-    policy = Policy(databases=databases)
-    if chosen is None and console.cluster:
-        variables = console.environment.variables
-        chosen = select({"cluster": console.cluster}, variables, settings.load(variables))
-    if chosen is None:
-        return policy
-    policy.preferred = _names(chosen.text("preferred_leaders"))
-    policy.never = _names(chosen.text("never_lead"))
-    return policy
+def policy_of(chosen: ChosenSettings, databases: Databases) -> Policy:
+    """The rules for the leadership in a cluster's settings."""
+    preferred, never = _names(chosen.text("preferred_leaders")), _names(chosen.text("never_lead"))
+    return Policy(preferred, never, databases)
 
 
 def _names(setting: str | None) -> list[str]:

@@ -6,9 +6,10 @@ import os
 
 import click
 
+from ...cluster.status.target import Target
 from ...config.sandbox import default_directory
 from ...config.schema import number
-from ...driver import Session, role_name
+from ...driver import role_name
 from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
 from ...system import directories
@@ -76,7 +77,9 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
         GIVEN.values["servers"] = ",".join(cluster.addresses)
         if tls:
             GIVEN.values.update(cert=cluster.cert, key=cluster.key)
-        session = Session(cluster.addresses, DATABASE, network=cluster.network, listener=console, create=True)
+        session = Target(cluster.addresses, cluster.network).session(
+            DATABASE, console, create=True, same_cluster_only=False
+        )
         interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
         console.notice(
             f"{', '.join(cluster.addresses)} are running, with an empty database '{DATABASE}'; "

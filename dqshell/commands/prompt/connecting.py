@@ -11,6 +11,8 @@ from ..framework.dot_command import Shell
 from ..framework.options import sql_options
 from ..framework.parsing import options_of, read
 
+_TIME_LIMITS = ("timeout", "wait", "busy_timeout", "idle_timeout")
+
 
 def connect_to(shell: Shell, target: str, database: str | None) -> None:
     """Replace the session. At the prompt, the old one stays if the new one cannot connect. Raises Error."""
@@ -50,8 +52,9 @@ def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
     values = read(options_of(sql_options), [f"--cluster={name}"]).params
     values.update(readonly=old.readonly, exactly_once=old.exactly_once, fresh=console.must_be_fresh)
     values["statement_timeout"] = old.limits.statement
-    if GIVEN.values.get("no_create"):
-        values["no_create"] = True
+    typed = shell.chosen.typed
+    values["no_create"] = typed.get("create") is False
+    values.update({limit: typed.get(limit) for limit in _TIME_LIMITS})
     call = Call(console.environment, values)
     call.console = console
     before = console.listed, console.must_be_fresh
@@ -65,6 +68,7 @@ def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
         raise
     GIVEN.values.update(values, connected=None, settings=call.chosen)
     shell.use(session)
+    shell.chosen = call.chosen
     console.cluster = name
     console.prompt_color = call.chosen.text("prompt_color") or "none"
     console.usual_database = ""

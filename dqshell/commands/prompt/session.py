@@ -107,7 +107,7 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
 
     CLUSTER is the name of a cluster in the configuration file, which brings its own settings, but not its startup
     commands. It can also be addresses, as for -s. These are reached with the present settings and certificates. In
-    both cases, a read-only session stays read-only.
+    both cases, a read-only session stays read-only, and --no-create and the time limits that you have typed still hold.
 
     Examples:
       .connect
@@ -133,7 +133,7 @@ def _timeout(shell: Shell, milliseconds: str) -> None:
     """
     if not milliseconds.isdecimal():
         raise InterfaceError(f"{milliseconds!r}: expected milliseconds")
-    shell.session.limits.busy = int(milliseconds) / 1000
+    shell.session.limits.busy = shell.chosen.typed["busy_timeout"] = int(milliseconds) / 1000
 
 
 @_command("reconnect")
@@ -186,7 +186,7 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
 def _setting_in_words(value: Setting | None) -> str:
     if isinstance(value, bool):
         return on_or_off(value)
-    return str(value or "")
+    return "" if value is None else str(value)
 
 
 def _set_for_session(shell: Shell, name: str, value: str) -> None:
@@ -197,7 +197,7 @@ def _set_for_session(shell: Shell, name: str, value: str) -> None:
     if name == "exactly_once":
         shell.session.exactly_once = setting is True
     else:
-        shell.session.limits.idle = float(setting)
+        shell.session.limits.idle = shell.chosen.typed[name] = float(setting)
         shell.session.keeper.restart_clock()
 
 

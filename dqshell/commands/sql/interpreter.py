@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, BinaryIO
 
+from ...config.schema import CLUSTER
+from ...config.settings import ChosenSettings
 from ...driver import Session, Value
 from ...driver.sessions.transaction import Stage
 from ...errors import (
@@ -51,6 +53,7 @@ class Interpreter:
 
     Statements and dot-commands are both called items. The options are:
 
+    chosen           the settings of the session's cluster, which dot-commands follow, too
     keep_going       go on after an error
     one_transaction  run all statements in one transaction
     first            skip the items before this number, which were run earlier, except those that only set something
@@ -62,6 +65,7 @@ class Interpreter:
         session: Session,
         console: Console,
         *,
+        chosen: ChosenSettings | None = None,
         keep_going: bool = False,
         commands: Mapping[str, DotCommandSpec] | None = None,
         one_transaction: bool = False,
@@ -71,6 +75,7 @@ class Interpreter:
         self._executor = Executor(
             session, console, self, in_script=in_script, keep_going=keep_going, one_transaction=one_transaction
         )
+        self.chosen = chosen or ChosenSettings(CLUSTER)
         self.console = console
         self.options = self._executor.options
         self.recent = self._executor.recent

@@ -215,6 +215,7 @@ def _interpreter(
     return Interpreter(
         session,
         call.console,
+        chosen=call.chosen,
         commands=commands,
         keep_going=values["keep_going"],
         one_transaction=values["transaction"],

@@ -72,6 +72,10 @@ class Creation:
         self._other = ""  # the database that this server would open instead
         self.behind: Sequence[Input] = ()  # the next statements of the script, if known
 
+    @property
+    def is_forbidden(self) -> bool:
+        return self._allowed is False
+
     def may_open(self, leader: str, members: Sequence[ServerInfo]) -> bool:
         """Whether the database can be opened without creating it. Raises DatabaseError."""
         if not self._is_chosen:
@@ -107,7 +111,7 @@ class Creation:
     def _announce(self, only_if_risky: bool = False) -> None:
         link = self._link
         risk = risk_of_another_database(link.kind, link.members, link.network)
-        if only_if_risky and not risk:
+        if only_if_risky and not risk and not self.is_forbidden:
             return
         if risk and self._allowed is None:
             link.listener.danger(risk)
@@ -120,7 +124,7 @@ class Creation:
         if not self._is_chosen:
             known = self._names() or _NO_LIST
             raise ProgrammingError("no database was chosen", advice=f"Choose one with .use DATABASE. {known}")
-        if self._allowed is False:
+        if self.is_forbidden:
             link.listener.creates(self._database, False)
         if not transaction.is_open:
             self._kept.clear()
@@ -149,7 +153,7 @@ class Creation:
 
     def create(self) -> None:
         """Create a database that is missing or new, for a command whose purpose is to fill it. So the listener is asked
-        only if that may harm the server. Raises Refused, DatabaseError."""
+        only if that may harm the server, or is forbidden. Raises Refused, DatabaseError."""
         assert self._link.connection is not None
         self._check_name()
         self._announce(only_if_risky=True)
