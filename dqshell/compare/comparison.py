@@ -118,7 +118,7 @@ class Comparison:
         A node that lags behind has `wait` seconds to catch up. Raises Error if the leader cannot be asked, or has no
         such database.
         """
-        deadline = Deadline(self._target.wait)
+        deadline = Deadline(self._target.patience)
         while True:
             if not self._leader.is_valid():
                 self._leader.close()

@@ -77,7 +77,7 @@ def hand_over(
 
     Returns the milliseconds from the request until it led; None if the request failed, and it leads all the same.
 
-    First, the node has up to 2 s to learn the members. Everything after that may take `target.wait` seconds.
+    First, the node has up to 2 s to learn the members. Everything after that may take `target.patience` seconds.
 
     Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), Withheld, Abandoned
     (interrupted after the request), and errors from the connection to the leader before the request.
@@ -95,11 +95,11 @@ def hand_over(
         handing = until_answered.enter_context(preparing(plan.view, release, network, listener, policy))
         if handing.risk and old in plan.may_stay:
             raise Withheld(handing.risk, advice=handing.remedy)
-        deadline = Deadline(target.wait)
+        deadline = Deadline(target.patience)
         refusal = None
         may_have_moved = False
         try:
-            refusal = _request(plan, handing, connection, target.wait)
+            refusal = _request(plan, handing, connection, target.patience)
             until_answered.close()
             may_have_moved = not isinstance(refusal, AdministrationFailed)
             gap = _wait_until_it_leads(plan, reusing, deadline, refusal)
@@ -143,7 +143,7 @@ def _wait_until_informed(address: str, members: list[ServerInfo], target: Target
     If it takes the leadership while it stores a change of them, it leads without that change, although the other nodes
     have it, permanently (libraft before 0.18, appendFollowerCb).
     """
-    deadline = Deadline(min(target.wait, _INFORMED))
+    deadline = Deadline(min(target.patience, _INFORMED))
     try:
         with borrow(target.network, address, Connection.cluster, deadline.seconds) as (connection, first_list):
             listed = first_list
@@ -165,7 +165,7 @@ def _wait_until_it_leads(
     is_denied = isinstance(refusal, AdministrationFailed)
     end = deadline
     if refusal is not None:
-        end = Deadline(min(target.wait, _ELECTED))
+        end = Deadline(min(target.patience, _ELECTED))
     leader = ""
     since = 0.0  # the seconds after which `leader` was first seen to lead
     observer = Observer(target, Listener())
@@ -181,7 +181,7 @@ def _wait_until_it_leads(
         if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED and not is_denied:
             raise _went_elsewhere(plan, leader, gap)
         if not end.pause(_POLL):
-            raise _did_not_arrive(plan, view, target.wait, refusal)
+            raise _did_not_arrive(plan, view, target.patience, refusal)
 
 
 def _went_elsewhere(plan: TransferPlan, leader: str, gap: float) -> LeaderElsewhere:

@@ -34,7 +34,7 @@ def carry_out(
     policy: Policy | None = None,
     note: Callable[[str], object] = str,
 ) -> bool:
-    """Do all steps. Each may take `target.wait` seconds, or longer if nodes that were asked in time take longer to
+    """Do all steps. Each may take `target.patience` seconds, or longer if nodes that were asked in time take longer to
     answer. The listener hears about each step. Returns False if a quorum check was withheld, or failed under `force`.
     `note` gets each step as it was really done, because another node than the planned one may take the leadership.
 

@@ -79,7 +79,7 @@ def wait_until_caught_up(
     Raises TimedOut, NoLeader, ReadCutOff if the node dies.
     """
     written, shape = _make_test_write(database, target, listener)
-    countdown = Countdown(target.wait, listener)
+    countdown = Countdown(target.patience, listener)
     first_page = first_page or partial(_first_page, address, database, shape, target, countdown)
     while True:
         begun = monotonic()
@@ -98,7 +98,7 @@ def wait_until_caught_up(
         took = monotonic() - begun
         if not countdown.keep_waiting(f"waiting for {address} to catch up"):
             raise TimedOut(
-                f"after {target.wait:g} s {address} has not caught up: {said}",
+                f"after {target.patience:g} s {address} has not caught up: {said}",
                 advice="The node keeps catching up by itself; --wait allows more time.",
             )
         countdown.pause(_REST * took)
@@ -114,11 +114,11 @@ def has_version(first_page: bytes, version: int) -> bool:
 
 def _make_test_write(database: str, target: Target, listener: Listener) -> tuple[int, Shape]:
     """Returns the new schema version, and the shape before. A repetition after an unknown outcome is harmless."""
-    countdown = Countdown(target.wait, listener)
+    countdown = Countdown(target.patience, listener)
     while True:
         try:
             with target.session(database, listener, create=True) as session:
-                session.limits.statement = target.wait + target.network.timeout  # a full disk may never answer
+                session.limits.statement = target.patience + target.network.timeout  # a full disk may never answer
                 return _raise_version(session)
         except Abandoned:
             raise

@@ -35,6 +35,8 @@ def prove_write(
 
     Raises Refused if the database does not exist, or if the session is `readonly`.
     """
+    if view.leader is None and not target.wait and not readonly:  # each node was just asked
+        return 0.0, f"no write to {database!r} was tried: there is no leader"
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = monotonic()
     kind = KINDS[0]
@@ -47,7 +49,7 @@ def prove_write(
         if risk_of_another_database(kind, members, network) and not _is_there(database, view, target, known, listener):
             raise Refused(f"there is no database {database!r}")
         with target.session(database, listener, readonly=readonly, create=False) as session:
-            session.limits.statement = target.wait  # a leader with a full disk may never answer
+            session.limits.statement = target.patience  # a leader with a full disk may never answer
             begun = monotonic()
             with session.atomic(write=True):
                 [(version,)] = session.run("PRAGMA user_version").fetchall()

@@ -20,16 +20,23 @@ _HEARD = 2.0  # for a voter to hear of its leader after an election, a promotion
 
 
 class Observer:
-    """Looks at the cluster `target`. All its waiting shares one `countdown` of `target.wait` seconds.
+    """Looks at the cluster `target`. All its waiting shares one `countdown` of `wait` seconds, which by default
+    are those that a change may take.
 
     A look gives a voter two seconds at most, and other nodes only a moment more than the voters took. A node that is
     far away or busy would seem to be down each time, so the `awaited` ones get the whole --timeout.
     """
 
     def __init__(
-        self, target: Target, listener: Listener, awaited: Collection[str] = (), *, with_releases: bool = False
+        self,
+        target: Target,
+        listener: Listener,
+        awaited: Collection[str] = (),
+        *,
+        with_releases: bool = False,
+        wait: float | None = None,
     ) -> None:
-        self.countdown = Countdown(target.wait, listener)
+        self.countdown = Countdown(target.patience if wait is None else wait, listener)
         self._target = target
         self._listener = listener
         self._awaited = awaited
@@ -100,7 +107,8 @@ class Observer:
                 return view
             if not self.countdown.keep_waiting("no leader"):
                 raise view.out_of_reach() or NoLeader(
-                    f"no leader within {self._target.wait:g} s that a majority of the voters confirms", view.report()
+                    f"no leader within {self.countdown.seconds:g} s that a majority of the voters confirms",
+                    view.report(),
                 )
 
 

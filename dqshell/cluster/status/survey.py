@@ -24,8 +24,9 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
     Raises NoLeader. If no majority answers, that happens immediately, unless `patient`, because it may come back.
     Raises Refused if the addresses belong to several clusters.
     """
-    observer = Observer(target, listener, awaited)
-    view = observer.settled(observer.look())
+    observer = Observer(target, listener, awaited, wait=target.wait)
+    # After our own transfer, the last voter needs a moment to hear of it, even if no election is awaited.
+    view = Observer(target, listener, awaited).settled(observer.look())
     if _lacks_majority(view):
         view = look(target.addresses, target.network, listener=listener)  # now give slow nodes their full time
     while error := view.out_of_reach():  # only time tells that from a leader that has just failed
@@ -82,9 +83,11 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
         elif refill.has_passed or observer.countdown.has_passed:
             raise _must_be_replaced(node, view)
         problem = problem or "has no data"
-        if not observer.countdown.keep_waiting(f"{address}: {problem}"):
+        waited = observer.countdown.elapsed
+        limit = target.patience if node.is_online else target.wait
+        if not observer.countdown.keep_waiting(f"{address}: {problem}") or waited >= limit:
             raise TimedOut(
-                f"after {target.wait:g} s {address} is not back: {problem}",
+                f"after {limit:g} s {address} is not back: {problem}",
                 advice="--wait allows more time, and --timeout more for each answer.",
             )
 

@@ -28,7 +28,7 @@ class Target:
 
     addresses     where to start
     network       connects to the nodes
-    wait          seconds to wait for a leader, and for a change to take effect
+    wait          seconds to wait for a leader; see also `patience`
     listed        addresses by id, if they come from a cluster.yaml
     silence       nodes that have not answered this command; see probe.py
     cut_off       voters that do not name the leader, with the time that each has to hear of it
@@ -81,6 +81,11 @@ class Target:
     def limits(self) -> Limits:
         """The time limits for a new session, which may change them."""
         return replace(self._limits, step=self.network.timeout, wait=self.wait)
+
+    @property
+    def patience(self) -> float:
+        """The seconds for a change to take effect. Unlike `wait`, they are never too few for a healthy cluster."""
+        return self.limits.patience
 
     def session(self, database: str | None, listener: Listener, **options: Any) -> Session:
         """A session on a database of this cluster. Commands make none in another way, so that no setting is forgotten.

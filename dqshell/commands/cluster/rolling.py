@@ -74,7 +74,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
 
     dqshell watches the node itself, and does not rely on the exit code of --exec. If that command fails, you get a
     warning. Without --yes, you are also asked whether to go on. Each node has 900 seconds to restart, and 900 more to
-    become ready; --wait changes that.
+    become ready; a --wait above 0 changes that.
 
     The run stops at the first problem, and shows the state of each node. Run it again on the same machine to
     continue from there, also after Ctrl-C or a reboot of this machine, whose node comes last.
@@ -160,7 +160,7 @@ def _allows_checks(operator: Operator, members: Members, named: list[str]) -> bo
 def _options(call: Call, checks: bool) -> Options:
     values = call.values
     wait = values["wait"]
-    if wait is None:
+    if not wait:  # 0 is about elections; no node restarts in no time
         wait = max(call.target.wait, _REBOOT)  # the usual one is meant for an election
     return Options(
         command=values["exec"] or "",

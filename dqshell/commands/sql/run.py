@@ -244,7 +244,10 @@ def _usual_database(call: Call) -> str:
     """For a suggested line: the configured database, or the only one that is known of the cluster, or a placeholder."""
     names = [call.database] if call.database else []
     if not names:
-        with suppress(Error), Search(call.target.addresses, call.target.network).run(_GLANCE) as leader:
+        with (
+            suppress(Error),
+            Search(call.target.addresses, call.target.network).run(_GLANCE, at_most=_GLANCE) as leader,
+        ):
             names = call.known_databases().names(leader.cluster())
     return names[0] if len(names) == 1 else "DATABASE"
 
@@ -261,9 +264,9 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
     # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
-    wait = session.limits.wait if error or is_idle else _GLANCE
+    wait, at_most = (session.limits.wait, session.limits.patience) if error or is_idle else (_GLANCE, _GLANCE)
     try:
-        with Search(session.addresses, session.network).run(wait) as leader:
+        with Search(session.addresses, session.network).run(wait, at_most=at_most) as leader:
             members = leader.cluster()
             if databases.has(name, members):
                 return

@@ -5,6 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
+_SHORTEST_LIMIT = 0.5  # seconds; even a healthy cluster may need that long
+
+
+def patience(wait: float, step: float) -> float:
+    """The seconds for what needs no election: a node's first answer, a commit, a change that was requested.
+
+    That is `wait`, too. But a wait of 0, or nearly 0, only says not to wait for an election, and leaves them a `step`.
+    """
+    return wait if wait >= _SHORTEST_LIMIT else max(wait, step)
 
 
 @dataclass(eq=False)  # without slots, so that an older pickle gets the defaults of newer fields
@@ -12,7 +21,7 @@ class Limits:
     """Time limits in seconds.
 
     step       each step with one node; and the silence of a statement after which other nodes are asked who leads
-    wait       the search for a leader
+    wait       the search for a leader; with 0, each node is asked, but no election is awaited
     busy       retries while another writer holds the database
     statement  a hard limit for a statement; None for none
     silence    the longest silence of a statement, if there is no hard limit
@@ -27,6 +36,11 @@ class Limits:
     idle: float | None = None
 
     @property
+    def patience(self) -> float:
+        """See the function `patience`."""
+        return patience(self.wait, self.step)
+
+    @property
     def discard(self) -> float:
         """For the rest of a result that nobody wants. It is generous, because to give up costs a node's restart."""
-        return 10 * max(self.wait, 0.5)
+        return 10 * max(self.wait, _SHORTEST_LIMIT)

@@ -7,6 +7,7 @@ search ends only with a connection to a node that says that it leads itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from math import inf
 from time import monotonic
 
 from ...errors import DatabaseError, Error, NoLeader
@@ -15,6 +16,7 @@ from ...system.threads import Inbox, start_thread
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
 from ...wording import plural
 from ..node.connection import Connection
+from ..node.limits import patience
 from .cluster_identity import is_same
 from .network import Network
 from .no_leader import FailedSearch, Verdict
@@ -49,10 +51,11 @@ class _Candidate:
 class Search:
     """One search for the leader. It begins with `addresses` and adds nodes that others name.
 
-    members    the last known members; voters are asked first, and counted in the report
-    progress   is called from time to time with the elapsed seconds and the verdicts so far
-    questions  what the caller will ask the leader after its list of members; they are sent along with ours
-               (see Connection.foresee)
+        members    the last known members; voters are asked first, and counted in the report
+        progress   is called from math import inf
+    from time to time with the elapsed seconds and the verdicts so far
+        questions  what the caller will ask the leader after its list of members; they are sent along with ours
+                   (see Connection.foresee)
     """
 
     def __init__(
@@ -87,23 +90,27 @@ class Search:
         """All nodes that were asked."""
         return {address for address, candidate in self._candidates.items() if candidate.asking or candidate.verdict}
 
-    def run(self, wait: float, patient: bool = False, spent: float = 0.0) -> Connection:
+    def run(self, wait: float, patient: bool = False, spent: float = 0.0, *, at_most: float = inf) -> Connection:
         """Return a connection to the leader, with `server` set.
 
         The search takes at most `wait` seconds, of which `spent` have already passed. It ends early if all nodes were
         asked and none was reachable, unless it is `patient`. Raises NoLeader.
+
+        If `wait` is too short for an answer, each node is still heard once (see `patience`), within `at_most` seconds.
         """
         begun = monotonic() - spent
+        for_first_answers = min(patience(wait, self._network.timeout), at_most)
         _log.debug("looking for the leader among %s, for at most %.1f s", ", ".join(self._candidates), wait - spent)
         for candidate in list(self._candidates.values())[1:]:
             candidate.due = monotonic() + _HEAD_START
         try:
             while True:
                 now = monotonic()
-                if now - begun >= wait:
+                limit = wait if len(self.verdicts) == len(self._candidates) else for_first_answers
+                if now - begun >= limit:
                     raise self._failed_search().error(f"no leader within {round(wait, 1):g} s", wait)
                 self._ask_all_due(now)
-                answer = self._answers.take(self._next_wakeup(now, begun + wait))
+                answer = self._answers.take(self._next_wakeup(now, begun + limit))
                 while answer is not None:
                     verdict, connection, members = answer
                     self._record_answer(verdict, members)
@@ -222,15 +229,16 @@ def search_with_others(
     named = search(servers)
     wider = search([member.address for member in others])
     begun = monotonic()
+    brief = min(max(wait, 0.0), _SILENCE)
     try:
-        return named.run(min(wait, _SILENCE))
+        return named.run(brief, at_most=_SILENCE)
     except NoLeader as error:
         if any(verdict.answered for verdict in named.verdicts):
             return None  # they are there, and the cluster only lacks a leader
         failure = error
     _log.info("none of the given servers answers, so the members that were seen last time are asked")
     try:
-        connection = wider.run(max(wait - monotonic() + begun, _SILENCE))
+        connection = wider.run(max(wait - monotonic() + begun, brief))
         # The remembered addresses may belong to another cluster by now.
         if is_same(servers, others, connection.cluster()):
             verb = plural(len(servers), "does", "do")
