@@ -5,7 +5,7 @@ open until the node is restarted, and so does its transaction. So the rest is di
 is told which node to restart.
 
     rows have begun to arrive      for `limits.discard` seconds
-    none has arrived yet           for `limits.wait` seconds; less if the result is certainly too small to be cut
+    none has arrived yet           for `limits.patience` seconds; less if the result is certainly too small to be cut
     the user works at the prompt   in a thread, without a limit. When the prompt is left, the limits above begin
 
 From 1.18.3 on, a node that loses the leadership ends a query when it next sends rows, and answers nothing until then.
@@ -169,7 +169,7 @@ class _Rest:
             return max(limits.discard, SILENCE)
         if self._connection.is_streaming:
             return limits.discard
-        return min(limits.wait, _SMALL) if self._is_small else limits.wait
+        return min(limits.patience, _SMALL) if self._is_small else limits.patience
 
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive."""
@@ -253,7 +253,7 @@ class _Rest:
             line = f"waiting for the query: {spent:.0f} of {limit:g} s; a second Ctrl-C may cost a node restart"
             _tell(self._listener.discarding, line)
             return
-        if not self._is_explained and spent >= self._cleanup.limits.wait:
+        if not self._is_explained and spent >= self._cleanup.limits.patience:
             self._is_explained = True
             way_out = self.harmless_end
             _tell(

@@ -136,7 +136,7 @@ class Retries:
                 return "a second leader fell silent, so the statement is the likely cause, and would block them all"
             self._has_met_silence = True
         # It takes long to notice that the network has lost a connection, and the leader may be there all the time.
-        if spent >= self._limits.wait and not isinstance(error, ConnectionDropped):
+        if spent >= self._limits.patience and not isinstance(error, ConnectionDropped):
             return "the time to wait for a leader is over"
         return ""
 

@@ -85,7 +85,7 @@ class Doubts:
         Raises Error if time runs out; the doubt is remembered.
         """
         self.keep(doubt)
-        deadline = Deadline(self._limits.wait)
+        deadline = Deadline(self._limits.patience)
         pause = 0.005
         while True:
             connection = connect()
