@@ -145,7 +145,7 @@ def health(
     election.
 
     For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
-    the textfile collector of node_exporter.
+    the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
 
     A drained node and a mix of releases are only warnings. So a green cluster does not mean that a machine may reboot:
     ask `drain --strict` for that.
@@ -204,4 +204,6 @@ def health(
         return checked.exit_code(require_leader)
     row = health_check.as_row(checked)
     text = [str(checked.health)] if quiet else list(health_check.in_words(checked))
-    return Result([row], list(row), text, wraps=not quiet, exit_code=checked.exit_code(require_leader))
+    columns = list(row)  # formats without names get no further column
+    row["write_succeeded"] = checked.write_time is not None if write else None
+    return Result([row], columns, text, wraps=not quiet, exit_code=checked.exit_code(require_leader))
