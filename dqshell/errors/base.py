@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar, TypedDict, TypeVar
 from .facts import NOTHING_OF_TRANSACTION_APPLIED, Effect, ExitCode, Outcome, Partial, describe
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from typing_extensions import Unpack
 
@@ -49,6 +49,7 @@ class LateAdvice(str):
     """
 
     shell_command: ClassVar[Callable[..., str]] = _plain_command
+    given: ClassVar[Callable[[], Mapping[str, object]]] = dict  # the running command, and all the options that it has
     _write: Callable[[Callable[..., str]], str]
 
     def __new__(cls, write: Callable[[Callable[..., str]], str]) -> LateAdvice:

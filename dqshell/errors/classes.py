@@ -95,8 +95,14 @@ class OperationalError(DatabaseError):
 
 def how_to_wait(command: Callable[..., str]) -> str:
     """The first part of the advice for Busy. `command` is `shell_command`."""
-    longer = command("dqshell", "sql", "--busy-timeout", "SECONDS")
-    return f"Another connection has an open transaction. To wait longer for it, use `{longer}`."
+    given = LateAdvice.given()
+    if "wait" not in given or given.get("command") == "sql":  # also the library, the sandbox, and `errors`
+        way = f"use `{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`"
+    elif "busy_timeout" in given:
+        way = "add --busy-timeout SECONDS"
+    else:
+        way = "raise the setting busy_timeout, in the configuration file or in a DSN"
+    return f"Another connection has an open transaction. To wait longer for it, {way}."
 
 
 class Busy(OperationalError):

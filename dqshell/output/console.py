@@ -414,6 +414,16 @@ class Console(Listener):
         """Whether `confirm` gets its answer from a person."""
         return self.environment.interactive and not self._assume_yes
 
+    @contextmanager
+    def agreeing(self, is_agreed: bool) -> Iterator[None]:
+        """Around a dot-command, which may have its own --yes."""
+        before = self._assume_yes
+        self._assume_yes = before or is_agreed
+        try:
+            yield
+        finally:
+            self._assume_yes = before
+
     def confirm(self, question: str) -> None:
         """Ask on a terminal. Raises Refused unless the answer is yes."""
         if self._assume_yes:

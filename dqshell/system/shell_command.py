@@ -132,3 +132,4 @@ def _quoted(word: str) -> str:
 
 
 LateAdvice.shell_command = shell_command  # errors/ stands below this module, so it cannot import it
+LateAdvice.given = lambda: GIVEN.values

@@ -37,6 +37,7 @@ ONLY_WHILE_CONNECTING = ("driver.", "commands.framework.call.Call.", "commands.f
 ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.console.Console.confirm", "--yes"),  # see the test below
     ("output.console.Console.stuck", "--statement-timeout"),  # likewise
+    ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.framework.operator._taken_back", "--force"),  # `transfer` does not call it
@@ -82,7 +83,7 @@ def test_the_search_finds_options_and_their_commands(source: str, expected: list
     assert [(mention.option, mention.command) for mention in definition.mentions] == expected
 
 
-@pytest.mark.parametrize("command", ["sql", "import"])
+@pytest.mark.parametrize("command", ["sql", "import", "size"])
 def test_the_console_names_only_options_of_its_command(command: str) -> None:
     stderr = StringIO()
     values = {str(option.name): None for option in COMMANDS[command].load().options}

@@ -19,7 +19,7 @@ from ...errors import ConfigurationError, InterfaceError, Refused
 from ..framework.call import Call
 from ..framework.catalog import plannable
 from ..framework.operator import Operator, member, no_proof_option
-from ..framework.options import change_options, dry_run_option, show_options
+from ..framework.options import change_options, dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
 
@@ -196,6 +196,7 @@ def _forget_drain(operator: Operator, node: Member) -> None:
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=Kind("NODE"))
 @click.argument("n", type=Kind("N"))
+@yes_option
 @dry_run_option
 @show_options
 def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:

@@ -19,7 +19,7 @@ from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
 from ...wording import counted
 from ..framework.call import Call
-from ..framework.options import show_options
+from ..framework.options import show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, Kind
 
 _MOST_ROWS = 10  # shown for each node
@@ -33,6 +33,7 @@ _MOST_ROWS = 10  # shown for each node
     multiple=True,
     help="compare stopped nodes: a data directory, or a directory that contains several; repeatable",
 )
+@yes_option
 @show_options
 def compare(
     call: Call, database: str | None = None, *, directory: list[str], format: str | None, quiet: bool

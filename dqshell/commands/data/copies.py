@@ -9,7 +9,7 @@ import click
 from ...backups.dump import CopyOptions
 from ...errors import ExitCode, InterfaceError
 from ..framework.call import Call
-from ..framework.options import dry_run_option, exactly_once_option, show_options, yes_option
+from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option
 from ..framework.parsing import DIRECTORY, FILE_OR_STREAM, Command, Kind
 from ..framework.result import Result
 from .arguments import check_order
@@ -105,6 +105,7 @@ def backup(
 @click.option("--force", is_flag=True, help="replace everything in the database")
 @click.option("--save-first", is_flag=True, help="save the old content to a file, and drop it before loading")
 @click.option("--clean-up", is_flag=True, help="only drop what an unfinished restore has loaded; takes no FILE")
+@busy_timeout_option
 @exactly_once_option
 @yes_option
 @dry_run_option

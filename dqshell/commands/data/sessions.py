@@ -89,6 +89,7 @@ def _local_time(seconds: object) -> str:
 
 
 @click.command(cls=Command, changes=True)
+@yes_option
 @show_options
 def settle(call: Call) -> ExitCode:
     """Find out whether in-doubt transactions were applied.

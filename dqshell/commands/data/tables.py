@@ -33,6 +33,7 @@ from ..framework.options import (
     one_of,
     show_options,
     statement_timeout_option,
+    yes_option,
 )
 from ..framework.parsing import FILE_OR_STREAM, ORDER, Command, Kind, PathKind
 from ..sql.kubernetes import warn_of_import
@@ -98,6 +99,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
     help="write bad records to FILE, with the reasons; with --skip, append them",
 )
 @busy_timeout_option
+@yes_option
 @connection_options
 def import_(
     call: Call,

@@ -158,7 +158,8 @@ class DotCommandSpec:
         if self.changes and not options.get("dry_run") and shell.session.readonly:
             advice = f"`{shell_command('dqshell', '--no-readonly')}` allows changes."
             raise Refused(f".{self.name} refused: this session is read-only", advice=advice)
-        return self.action(shell, *arguments, **options) is not False
+        with shell.console.agreeing(bool(options.pop("yes", False))):
+            return self.action(shell, *arguments, **options) is not False
 
 
 DECLARED: dict[str, DotCommandSpec] = {}

@@ -35,7 +35,7 @@ from ...system.shell_command import shell_command
 from ...wording import counted, listed, readable_size
 from ..data.arguments import only_one
 from ..framework.call import Call
-from ..framework.options import data_options, one_of
+from ..framework.options import data_options, one_of, yes_option
 from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
 from ..framework.result import Result, Row
 
@@ -61,6 +61,7 @@ _UNITS = (
 @click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
 @click.option("--accept-gaps", is_flag=True, help="stop treating the current gaps of the archive TO as a failure")
 @click.option("-f", "--format", "form", type=one_of("text|json|prometheus"), help="print the status in this format")
+@yes_option
 @data_options
 def archive(
     call: Call,

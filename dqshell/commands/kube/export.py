@@ -21,7 +21,7 @@ from ...output.steps import step_lines
 from ...system.shell_command import GIVEN, shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
-from ..framework.options import NO_KEY_FROM_STDIN, show_options
+from ..framework.options import NO_KEY_FROM_STDIN, show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
 from ..framework.result import Result
 from . import options
@@ -40,6 +40,7 @@ _PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
 @options.database_option
 @options.directory_option
 @options.at_option
+@yes_option
 @show_options
 def export(
     call: Call,

@@ -17,7 +17,7 @@ from ...system.shell_command import GIVEN, exact_command, shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import DotCommandSpec as DotCommand
-from ..framework.options import message_options, output_options, sql_options
+from ..framework.options import message_options, output_options, sql_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, Kind, options_of, read, together
 from ..framework.result import Result, Row
 from ..prompt.catalog import COMMANDS, ClusterCommand
@@ -109,6 +109,7 @@ def playground(directory: str) -> dict[str, DotCommand]:
     help="milliseconds of latency to expect; an election takes 15 times that (0: dqlite's own timing)",
 )
 @_nodes_options
+@yes_option
 @_common_options
 def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None) -> Result:
     """Start a cluster that stays until `sandbox down`, and print its addresses.
@@ -162,6 +163,7 @@ def status(call: Call, *, dir: str | None) -> Result:
 
 
 @click.command(cls=Command)
+@yes_option
 @_common_options
 def down(call: Call, *, dir: str | None) -> Result:
     """Kill all nodes and remove their data.
@@ -178,6 +180,7 @@ def down(call: Call, *, dir: str | None) -> Result:
 @click.command(cls=Command)
 @click.argument("n", type=Kind("N"))
 @click.option("--address", type=Kind("127.0.0.1:PORT"), help="its new address, after `dqshell recover --move`")
+@yes_option
 @_common_options
 def start(call: Call, number: str, *, address: str | None, dir: str | None) -> Result:
     """Start node N again, with its data. N counts from 1.
@@ -212,6 +215,7 @@ def _node_command(name: str) -> Command:
     """The command that does this to node N. These differ only in their help."""
 
     @click.argument("n", type=Kind("N"))
+    @yes_option
     @_common_options
     def act(call: Call, number: str, *, dir: str | None) -> Result:
         return _act_on_node(call, name, number, dir)

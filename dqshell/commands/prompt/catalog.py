@@ -11,7 +11,7 @@ from ..framework.call import run_at_prompt
 from ..framework.catalog import COMMANDS as EVERYWHERE
 from ..framework.catalog import CommandEntry, split
 from ..framework.dot_command import DECLARED, DotCommandSpec, Shell
-from ..framework.options import connection_options, output_options, yes_option
+from ..framework.options import connection_options, output_options
 from ..framework.parsing import options_of, together
 from . import data, database, output, program, session  # noqa: F401  they declare commands
 
@@ -19,7 +19,7 @@ from . import data, database, output, program, session  # noqa: F401  they decla
 _GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Applications", "Program", "Also")
 
 # Settings of the session, and options for scripts. Only --wait is offered.
-_LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options, yes_option))} - {"wait"}
+_LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options))} - {"wait"}
 
 
 class ClusterCommand(DotCommandSpec):

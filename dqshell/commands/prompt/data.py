@@ -23,7 +23,7 @@ _output = partial(dot_command, "Output")
 
 @_data(
     "import FILE TABLE",
-    options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v", "-H", "--columns NAMES"),
+    options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v", "-H", "--columns NAMES", "--yes"),
     changes=True,
 )
 def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
@@ -147,14 +147,12 @@ def _backup(shell: Shell, file: str) -> None:
     run_at_prompt(backup, shell, _chosen_database(shell), file)
 
 
-@_data("restore FILE [DATABASE]", options=("--dry-run", "--force"), offline=True, changes=True)
-def _restore(
-    shell: Shell, file: str, database: str | None = None, *, force: bool = False, dry_run: bool = False
-) -> None:
+@_data("restore FILE [DATABASE]", options=("--dry-run", "--force", "--save-first", "--yes"), offline=True, changes=True)
+def _restore(shell: Shell, file: str, database: str | None = None, **options: bool) -> None:
     """Load a SQLite file into a database.
 
     Without DATABASE, it goes into the open database. --force first drops everything that the database has. --dry-run
-    only shows what would be done.
+    only shows what would be done. --save-first saves the old content to a file, and drops it before loading.
 
     Examples:
       .restore library.db library
@@ -162,7 +160,7 @@ def _restore(
     from ..data.copies import restore
 
     check_free(shell)
-    run_at_prompt(restore, shell, file, _chosen_database(shell, database), force=force, dry_run=dry_run)
+    run_at_prompt(restore, shell, file, _chosen_database(shell, database), **options)
 
 
 @_data("output [FILE...]", options=["--bom"], offline=True, sets=True)
