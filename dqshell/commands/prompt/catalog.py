@@ -46,7 +46,8 @@ class ClusterCommand(DotCommandSpec):
 
     @property
     def options(self) -> list[Option]:  # type: ignore[override]
-        return [option for option in self._entry.load().options if option.name not in _LEFT_OUT | self._fixed.keys()]
+        offered = [option for option in self._entry.load().options if option.name not in _LEFT_OUT | self._fixed.keys()]
+        return sorted(offered, key=lambda option: option.name == "yes")  # Tab must not begin with that one
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         if self.name == "plan":
