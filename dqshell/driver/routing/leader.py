@@ -51,11 +51,10 @@ class _Candidate:
 class Search:
     """One search for the leader. It begins with `addresses` and adds nodes that others name.
 
-        members    the last known members; voters are asked first, and counted in the report
-        progress   is called from math import inf
-    from time to time with the elapsed seconds and the verdicts so far
-        questions  what the caller will ask the leader after its list of members; they are sent along with ours
-                   (see Connection.foresee)
+    members    the last known members; voters are asked first, and counted in the report
+    progress   is called from time to time with the elapsed seconds and the verdicts so far
+    questions  what the caller will ask the leader after its list of members; they are sent along with ours
+               (see Connection.foresee)
     """
 
     def __init__(
