@@ -57,7 +57,8 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
     if where:  # only removing is a change; listing is not
         call.changes = "sessions"
     console = call.console
-    with call.target.session(database, console, databases=call.known_databases()) as session:
+    # This creates nothing, so a database without tables is no error, even with create = false.
+    with call.target.session(database, console, create=None, databases=call.known_databases()) as session:
         rows = []
         if session.run(TABLE_EXISTS).fetchall():
             sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {where} ORDER BY used DESC, id"
