@@ -20,6 +20,7 @@ from ..output.report import explain
 from ..sql.executor import outdated
 from ..system.deadline import Deadline
 from ..system.interrupts import raise_if_interrupted
+from ..system.progress import ignore
 from ..system.threads import Inbox, start_thread
 from .catalog import SchemaNames, fetch
 from .console import PromptConsole
@@ -125,7 +126,7 @@ class SessionKeeper:
         self._is_outage_told = False  # whether the user knows that there is no leader to connect to
 
     @contextmanager
-    def using(self, waiting: Callable[[str], object] = str) -> Iterator[None]:
+    def using(self, waiting: Callable[[str], object] = ignore) -> Iterator[None]:
         """Reserve the session. `waiting` is called if that takes a moment. Raises Cancelled."""
         raise_if_interrupted()
         moment = Deadline(0.3)

@@ -8,6 +8,7 @@ from time import monotonic
 from ...driver import VOTER, Listener
 from ...errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partly_done
 from ...system.log import Logger
+from ...system.progress import ignore
 from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import Withheld
@@ -32,7 +33,7 @@ def carry_out(
     *,
     force: bool = False,
     policy: Policy | None = None,
-    note: Callable[[str], object] = str,
+    note: Callable[[str], object] = ignore,
 ) -> bool:
     """Do all steps. Each may take `target.patience` seconds, or longer if nodes that were asked in time take longer to
     answer. The listener hears about each step. Returns False if a quorum check was withheld, or failed under `force`.

@@ -19,6 +19,7 @@ from ...output.recent import Recent
 from ...sql.failures import Failures, Position
 from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
+from ...system.progress import ignore
 from ...system.shell_command import shell_command
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import dot_option
@@ -138,7 +139,7 @@ class DotCommandSpec:
             rest = re.sub(r"(?<!\\);\s*$", "", rest)
         return split_words(rest, self.name)
 
-    def given(self, words: Sequence[str], notice: Callable[[str], object] = str) -> tuple[Values, Sequence[str]]:
+    def given(self, words: Sequence[str], notice: Callable[[str], object] = ignore) -> tuple[Values, Sequence[str]]:
         """Separate the options from the arguments. Raises InterfaceError."""
         options: Values = {}
         if self.options:

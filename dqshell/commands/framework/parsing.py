@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ...errors import Cancelled, Error, InterfaceError
+from ...system.progress import ignore
 from ...system.shell_command import GIVEN, shell_command
 from .result import Result
 
@@ -316,7 +317,7 @@ def given_options(
     options: Sequence[click.Option],
     command: str,
     before: bool = False,
-    notice: Callable[[str], object] = str,
+    notice: Callable[[str], object] = ignore,
 ) -> tuple[Values, list[str]]:
     """Read the words of a dot-command. Raises InterfaceError.
 
