@@ -47,6 +47,11 @@ class HistoryEntry:
     is_exact: bool = False  # whether the time was read from a row or a file, rather than estimated
     tables: frozenset[str] = frozenset()  # the names of all tables in the database
 
+    @property
+    def is_transaction(self) -> bool:
+        """False for an election, and for a change of the members."""
+        return any(change.change not in (ELECTION, MEMBERS) for change in self.changes)
+
 
 def history(
     log: Log,

@@ -129,8 +129,8 @@ class Selection:
                 steps = chain(begun, steps)
                 if begun and not hidden.noise and not self._may_hide(begun[0]):
                     return steps, hidden
-            newest = deque(steps, wanted)
-            if len(newest) == wanted:
+            newest = _from_last_transactions(steps, wanted)
+            if sum(step.is_transaction for step in newest) == wanted:
                 hidden.forget_before(newest[0].event.index)
                 return iter(newest), hidden
             if begin == first:
@@ -257,6 +257,20 @@ class Selection:
         # Likewise, take all of the last segment that may have begun early enough.
         end = _end_of_span(self.since, self.until)
         return max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
+
+
+def _from_last_transactions(steps: Iterable[HistoryEntry], wanted: int) -> deque[HistoryEntry]:
+    """The last `wanted` transactions, and the other steps between and after them. If there are fewer, all steps."""
+    newest: deque[HistoryEntry] = deque()
+    transactions = 0
+    for step in steps:
+        newest.append(step)
+        transactions += step.is_transaction
+        while transactions > wanted:
+            transactions -= newest.popleft().is_transaction
+    while transactions == wanted and not newest[0].is_transaction:
+        newest.popleft()
+    return newest
 
 
 def _may_show_nothing(log: Log, has_earlier: bool) -> set[int]:
