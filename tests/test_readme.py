@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
+INDEX = ROOT / "docs/index.md"
 MANUAL = sorted((ROOT / "docs").rglob("*.md"))
 _GUIDES = ("tutorial", "scripts", "operations", "recovery", "history", "archive", "monitoring")
 PAGES = ["README.md", *(f"docs/guides/{guide}.md" for guide in _GUIDES), "docs/reference/formats.md"]
@@ -203,9 +204,15 @@ def test_links_between_the_pages_lead_somewhere(page: Path) -> None:
         assert not heading or heading in headings(target), link
 
 
-def test_the_readme_lists_every_page() -> None:
-    contents = README.read_text("utf-8").partition("\n## Documentation\n")[2]
-    assert [page for page in MANUAL if f"]({page.relative_to(ROOT)})" not in contents] == []
+def test_the_index_lists_every_page() -> None:
+    contents = INDEX.read_text("utf-8")
+    assert [page for page in MANUAL if f"]({page.relative_to(INDEX.parent)})" not in contents] == [INDEX]
+
+
+def test_the_first_screen_of_the_readme_gets_a_newcomer_started() -> None:
+    first = "\n".join(README.read_text("utf-8").splitlines()[:40])
+    for text in "failover.svg", "./dev try", "./dev test", "apt install", "dqshell -C", "dqshell -s":
+        assert text in first
 
 
 # The comparison itself.

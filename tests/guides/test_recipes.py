@@ -1,0 +1,106 @@
+"""The recipes of docs/guides/recipes.md, from its text. The nodes are real; cron, Nagios and Kubernetes are not."""
+
+import os
+import shlex
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import yaml
+
+from tests.cli.program import within
+from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS
+from tests.facts import Facts
+from tests.guides.reader import Reader
+from tests.hosts.pages import block, line
+from tests.limits import LIMIT
+
+pytestmark = pytest.mark.slow
+
+DAY = 24 * 3600
+NAGIOS = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
+
+
+def reader_of_prod(cluster, home):
+    config = home / "config.toml"
+    reader = Reader(home, cluster.addresses, DQSHELL_CONFIG=str(config))
+    config.write_text(reader.localized(block("reaching", "[clusters.prod]")))
+    return reader
+
+
+def test_the_nightly_backup_prints_only_when_it_fails(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+    reader = reader_of_prod(cluster, tmp_path)
+    reader.install("backup-library", block("recipes", "-mtime"))
+    job = block("recipes", "MAILTO").partition(" root ")[2]
+    folder = tmp_path / "var/backups/library"
+
+    def old_file(name, days):
+        (folder / name).touch()
+        os.utime(folder / name, (time.time() - days * DAY,) * 2)
+        return folder / name
+
+    assert reader.run(job, code=1).stderr == Facts("error", "library")  # there is no such database yet
+    assert within("-s", cluster.addresses[0], "library", "CREATE TABLE books AS SELECT 'Solaris'").code == 0
+    kept = {old_file("library-recent.db.gz", 13.5), old_file("notes", 100)}
+    old_file("library-old.db.gz", 14.5)
+    old_file("library-old.db.gz.json", 14.5)
+    cluster.kill(3)  # which is no reason for a mail
+    done = reader.run(job)
+    assert done.stdout + done.stderr == ""
+    backup, manifest = sorted(set(folder.iterdir()) - kept)
+    assert within("backup", "--verify", str(backup)).code == 0
+    assert within("--directory", str(backup), "-e", "SELECT * FROM books").stdout == "Solaris\n"
+
+    backup.unlink()  # the next one may be made in the same second
+    manifest.unlink()
+    kept.add(old_file("library-old.db.gz", 100))
+    cluster.kill(1)
+    cluster.kill(2)
+    assert reader.run(job, code=3).stderr == Facts("error", cluster.addresses[0])
+    assert set(folder.iterdir()) == kept
+
+
+def test_the_plugin_has_the_exit_codes_of_nagios(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+    reader = reader_of_prod(cluster, tmp_path)
+    reader.install("check_dqlite", block("recipes", "state=CRITICAL"))
+    check = line("recipes", "check_dqlite -C prod")
+
+    def expect(state, command, *facts):
+        done = reader.run(command, code=NAGIOS[state])
+        assert (done.stdout.splitlines()[0], done.stderr) == (Facts(f"DQLITE {state}", *facts), "")
+
+    expect("OK", check, "green")
+    expect("UNKNOWN", check.replace("prod", "typo"), "typo")
+    cluster.kill(3)
+    expect("WARNING", check, cluster.addresses[2])
+    cluster.kill(2)  # for some seconds, node 1 still claims to lead
+    expect("CRITICAL", f"{check} --wait 0.2")
+    cluster.kill(1)
+    expect("CRITICAL", f"{check} --wait 0.2")
+
+
+def test_the_init_container_waits_for_a_leader_with_a_majority(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    reader = Reader(tmp_path, cluster.addresses)
+    [container] = yaml.safe_load(block("recipes", "initContainers"))["initContainers"]
+    variables = [f"{variable['name']}={variable['value']}" for variable in container["env"]]
+    command = shlex.join(["env", "HOME=/dev/null", *variables, *container["command"]])  # it may have nowhere to write
+
+    cluster.kill(2)
+    cluster.kill(3)
+    assert reader.run(command.replace("300", "0.2"), code=3).stdout == ""
+
+    cluster.kill(1)
+    host, port = cluster.addresses[2].split(":")
+    with ThreadPoolExecutor() as pool:
+        # Listen in the place of node 3, to start the others only after the command has asked in vain.
+        with socket.create_server((host, int(port))) as listener:
+            listener.settimeout(LIMIT)
+            waiting = pool.submit(reader.run, command)
+            listener.accept()[0].close()
+        cluster.start(1)
+        cluster.start(2)
+        assert waiting.result().stdout.strip() in cluster.addresses[:2]
