@@ -26,6 +26,11 @@ def line(page: str, containing: str, names: dict[str, str] | None = None) -> str
     return _the_one(commands, page, containing, names or {})
 
 
+def scripts(page: str) -> list[str]:
+    """All `sh` blocks of the page."""
+    return [text for language, text in _BLOCK.findall(_read(page)) if language == "sh"]
+
+
 def _read(page: str) -> str:
     return (ROOT / ("README.md" if page == "README" else f"docs/guides/{page}.md")).read_text("utf-8")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import time
 from typing import TYPE_CHECKING
 
@@ -14,8 +15,13 @@ from dqshell.driver.transport.dial import connect
 from dqshell.errors import NodeUnreachable
 from tests.cli.program import Finished, within
 from tests.driver.nodes import Notices, wait_until
+from tests.facts import Facts
+from tests.guides.reader import Reader
+from tests.hosts.pages import block
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from tests.peers.conftest import Member
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
@@ -113,6 +119,20 @@ def test_the_profile_needs_nothing_but_its_name(lxd: list[Member]) -> None:
         [row] = [row for row in json.loads(within("profiles", "-f", "json", **where).stdout) if row["name"] == "lxd"]
         assert (row["state"], set(row["servers"].split(","))) == ("found", {one.address for one in lxd})
         assert within("-C", "lxd", "typo", "--no-create", "SELECT 1", **where).code == 7
+
+
+def test_the_examples_of_the_guides(lxd: list[Member], tmp_path: Path) -> None:
+    reader = Reader(tmp_path, [member.address for member in lxd], LXD_DIR=str(lxd[0].home))
+    for name in "server.crt", "server.key", "cluster.crt":
+        shutil.copy(lxd[0].home / name, tmp_path)
+    assert reader.run(block("reaching", "--transport lxd")).stdout == Facts(*reader.addresses)
+
+    lxd[0].lxc("profile", "create", "web")
+    wait_until(lambda: "web" in reader.run(block("history", "--grep web")).stdout, "the history lacks the profile")
+
+    wait_until(lambda: dqshell(lxd[0], "health", "db.bin").code == 0, "the cluster is not green")
+    assert reader.type(block("applications", "-C lxd health", {"microceph": "lxd"})) == Facts("green", "m2", "lxd.db")
+    assert dqshell(lxd[0], "leader").stdout.strip() == lxd[2].address
 
 
 def test_a_leader_that_dies_is_replaced(lxd: list[Member]) -> None:
