@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.config import machines
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
@@ -86,6 +87,28 @@ def test_scripts(reader):
     reader.run(block("scripts", "--param"))
     assert sql(reader, "SELECT title FROM books WHERE year = 1996") == "Gravity's Rainbow\n"
     assert reader.run(block("scripts", "dqshell leader -f json")).stdout == f"{reader.addresses[0]}\n"
+
+
+def test_looking_up_outcomes(reader):
+    assert "unknown" in reader.run(block("scripts", "dqshell errors")).stdout
+    assert within("-s", reader.addresses[0], "--exactly-once", "--yes", "library", "DELETE FROM books").code == 0
+    reader.run(block("scripts", "dqshell settle"))
+
+
+def test_checking_the_settings(reader):
+    config = reader.home / "config.toml"
+    config.write_text(reader.localized(block("reaching", "[clusters.prod]")))
+    reader.variables["DQSHELL_CONFIG"] = str(config)
+    assert reader.addresses[0] in reader.run(block("reaching", "dqshell config check")).stdout
+
+
+def test_removing_the_sandbox(tmp_path, free_port):
+    reader = Reader(tmp_path)
+    directory = tmp_path / ".local/state/dqshell/sandbox"
+    reader.run(f"dqshell sandbox up --nodes 1 --port {free_port}")
+    with Sandbox.open(directory):
+        reader.run(block("tutorial", "dqshell sandbox down"))
+        assert not directory.exists()
 
 
 def test_each_way_to_name_the_nodes_opens_a_prompt(reader):
