@@ -8,9 +8,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from ..config import servers
 from ..config.profiles import Absent, Denied, exists, root
 from ..config.schema import Setting
 from ..data_directory.files import Folder
+from ..errors import ConfigurationError
 from ..system.shell_command import shell_command
 from .facts import Identities, Listed, Recovered, Service, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files
@@ -157,6 +159,16 @@ class Application:
     def own_address(self, files: Folder) -> str:
         """The address of a data directory's node, by the application's files beside it; "" if they do not tell."""
         return ""
+
+    def address_here(self) -> str:
+        """The address of the node in `home`, on this machine; "" if the files there do not tell."""
+        directory = self.data_directory(self.home)
+        if address := self.own_address(Folder(directory)):
+            return address
+        try:  # go-dqlite's app describes its own node in this file
+            return servers.read(f"file://{directory}/info.yaml").addresses[0]
+        except ConfigurationError:
+            return ""
 
     def local_members(self, files: Folder) -> list[Listed]:
         """The members according to the application's files beside a data directory. Raises OSError."""

@@ -18,9 +18,7 @@ def configured_address(application: Application | None) -> str:
     used."""
     if application is None or not application.home:
         return ""
-    from ...applications.own_node import address_here  # only the clusters of applications need it
-
-    return address_here(application)
+    return application.address_here()
 
 
 def is_on_this_machine(address: str) -> bool:
