@@ -27,7 +27,7 @@ def shown(line: str) -> str:
 @pytest.mark.parametrize("topic", ["", *TOPICS])
 def test_each_page_fits_80_columns_and_24_lines(topic: str) -> None:
     lines = shown(f".help {topic}").splitlines()
-    assert 3 < len(lines) < 24
+    assert 3 < len(lines) < 24, "split a topic that is too long: see TOPICS in help_topics.py"
     assert max(map(len, lines)) <= 80
 
 

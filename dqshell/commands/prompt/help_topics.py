@@ -73,7 +73,12 @@ _BACKSLASH = {
 
 TOPICS = {
     "database": Topic("tables, indexes, and what takes up space", ("Database",)),
-    "cluster": Topic("look at the nodes, move the leader, change the members", ("Look", "Maintain", "Also")),
+    "cluster": Topic(
+        "look at the nodes, and check their health",
+        ("Look", "Also"),
+        text="To move the leader or to change the members, see .help maintain.",
+    ),
+    "maintain": Topic("move the leader, restart nodes, change the members", ("Maintain",)),
     "data": Topic("import, export, back up and restore", ("Data",)),
     "formats": Topic(
         "how results look",
