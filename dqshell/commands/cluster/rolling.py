@@ -12,7 +12,7 @@ from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer_guards import database_to_lock
 from ...cluster.maintenance.rolling.options import Options
-from ...cluster.maintenance.rolling.planner import look_at_all
+from ...cluster.maintenance.rolling.planner import await_members
 from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
@@ -91,7 +91,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     """
     operator = call.operator()
     operator.force = False  # here, --force only leaves nodes out
-    members = look_at_all(operator)
+    members = await_members(operator)
     named = list(dict.fromkeys(member(operator.view, members, one).address for one in wanted))
     operator.policy.database = _database(call, operator)
     with ExitStack() as stack:

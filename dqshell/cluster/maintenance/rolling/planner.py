@@ -23,7 +23,7 @@ from .state import Phase, RunState
 _FIRST_DATA = 3.0  # seconds for a new stand-by to get its first data; until then, it looks like a wiped node
 
 
-def look_at_all(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
+def await_members(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
     """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout."""
     _, members = admin.members()
     addresses = {one.address for one in members}.difference(absent)
@@ -89,7 +89,7 @@ class Planner:
         state = self._state
         if state.turn is None:
             self._wait_for_application()
-        members = look_at_all(self._admin, self.absent)
+        members = await_members(self._admin, self.absent)
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         pending = set(state.order)
         self._notice_other_leader()
