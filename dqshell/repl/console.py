@@ -123,8 +123,7 @@ class PromptConsole(Console):
         if self._pager is not None and self._pager.is_open:
             with suppress(SeenEnough):
                 self._pager.write("(incomplete: leave the pager to see why)\n")
-        if _STEP.search(error.advice):
-            error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
+        error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
         if isinstance(error, Interrupted) and error.details == (GOES_ON,) and self._session is not None:
             error = _for_this_release(error, self._session)
         super().error(error, place)
