@@ -14,7 +14,9 @@ PACKAGE = Path(__file__).parent.parent / "dqshell"
 
 MOST_DECISIONS = 20  # in one function; unlike ruff, this also counts `and`, `or` and conditional expressions
 FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "survives", "exit_code", "may_have_crashed"}
+FACTS_OF_ERRORS |= {"may_still_arrive", "asks_for_rollback"}
 SEARCHES = {"startswith", "endswith", "partition", "split", "removeprefix", "replace", "lower"}
+MATCHES = {"find", "index", "count", "search", "match", "fullmatch", "findall"}
 
 
 def nests_conditional_expressions(node):
@@ -58,6 +60,26 @@ def searches_a_message(node):
     return isinstance(node, ast.Attribute) and node.attr in SEARCHES and is_message(node.value)
 
 
+def decides_by_advice(node):
+    """Code may ask whether there is any advice, but not what it says. A fact of the error must tell that."""
+
+    def is_advice(part):
+        if isinstance(part, (ast.Tuple, ast.List, ast.Set)):
+            return any(map(is_advice, part.elts))
+        return isinstance(part, (ast.Name, ast.Attribute)) and ast.unparse(part).lower().endswith(("advice", "hint"))
+
+    match node:
+        case ast.Compare(comparators=[ast.Constant(value=None)]):
+            return False
+        case ast.Compare():
+            return any(map(is_advice, [node.left, *node.comparators]))
+        case ast.Call(func=ast.Attribute(attr=method, value=owner)) if method in SEARCHES | MATCHES:
+            return any(map(is_advice, [owner, *node.args]))
+        case ast.Match():
+            return is_advice(node.subject)
+    return False
+
+
 def decisions(node):
     count = 0
     for inner in ast.walk(node):
@@ -74,7 +96,14 @@ def decides_too_much(node):
     return isinstance(node, ast.FunctionDef) and decisions(node) > MOST_DECISIONS
 
 
-RULES = [nests_conditional_expressions, multiplies_by_a_flag, edits_an_error, searches_a_message, decides_too_much]
+RULES = [
+    nests_conditional_expressions,
+    multiplies_by_a_flag,
+    edits_an_error,
+    searches_a_message,
+    decides_by_advice,
+    decides_too_much,
+]
 
 
 @cache
@@ -102,6 +131,11 @@ def test_the_source_keeps_the_rule(rule):
         (multiplies_by_a_flag, "', forced' * force", "[None] * width"),
         (edits_an_error, "error.message += 'x'", "self.message = 'x'"),
         (searches_a_message, "'applied' in error.message", "'locked' in error.reason"),
+        (decides_by_advice, "verdict.advice == NoAnswer.advice", "advice is None"),
+        (decides_by_advice, "text in (OutcomeUnknown.advice, NoAnswer.advice)", "advice or error.advice"),
+        (decides_by_advice, "'ROLLBACK' in advice", "error.asks_for_rollback"),
+        (decides_by_advice, "cause.advice.startswith('Run')", "cause.advice.strip()"),
+        (decides_by_advice, "STEP.search(error.advice)", "lines.append(error.advice)"),
         (decides_too_much, f"def f(): return {' or '.join('a' * 22)}", "def f(): return a or b"),
     ],
 )

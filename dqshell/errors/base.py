@@ -23,6 +23,8 @@ if TYPE_CHECKING:
         stays: bool
         survives: bool
         may_have_crashed: bool
+        may_still_arrive: bool
+        asks_for_rollback: bool
 
 
 _AnyError = TypeVar("_AnyError", bound="Error")
@@ -57,7 +59,7 @@ class LateAdvice(str):
         advice._write = write
         return advice
 
-    def __get__(self, *_: object) -> str:
+    def __get__(self, error: Error | None, kind: type[Error]) -> str:
         return self._write(LateAdvice.shell_command)
 
 
@@ -70,7 +72,7 @@ class Error(Exception):
         details    more about what happened, each a clause
         effects    what became of the statement, its result and its transaction
         partial    how much of a larger work was done before, or None
-        advice     what to do next, or ""
+        advice     what to do next, or ""; our code never compares it
         code       the (extended) code of SQLite or dqlite, if a server sent one
         node       the address of the node
         statement  the SQL
@@ -79,6 +81,8 @@ class Error(Exception):
     An error never changes after it was raised. Whoever knows more raises a copy: see `amended`.
 
     `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
+    `may_still_arrive`: the request may still take effect, because it may be on its way to a node that leads on.
+    `asks_for_rollback`: the advice is to end a lost transaction with ROLLBACK. Giving other advice resets this.
 
     If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
     I/O error".
@@ -89,6 +93,8 @@ class Error(Exception):
     survives = True
     stays = False
     may_have_crashed = False
+    may_still_arrive = False
+    asks_for_rollback = False
     advice = ""
     meaning = ""
     context = ""
@@ -111,7 +117,7 @@ class Error(Exception):
         self.node = node
         self.statement = statement
         if advice is not None:
-            self.advice = advice
+            self.advice, self.asks_for_rollback = advice, False
 
     def __str__(self) -> str:
         return self.message
@@ -131,6 +137,8 @@ class Error(Exception):
         Its message, its outcome and `stays` follow from the facts.
         """
         copy = type(self).__new__(type(self))  # without __init__, whose arguments differ between the classes
+        if "advice" in replaced:
+            replaced.setdefault("asks_for_rollback", False)
         vars(copy).update(vars(self), **replaced)
         copy.args = self.args
         copy.__cause__ = self.__cause__
@@ -154,6 +162,11 @@ class Error(Exception):
     def has_lost_transaction(self) -> bool:
         """Whether the message says that nothing of the transaction was applied."""
         return any(effect in NOTHING_OF_TRANSACTION_APPLIED for effect in self.effects)
+
+    @property
+    def has_own_advice(self) -> bool:
+        """Whether it was given advice, in place of that of its class."""
+        return "advice" in vars(self)
 
     @property
     def for_log(self) -> str:

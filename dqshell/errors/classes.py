@@ -153,7 +153,7 @@ def interrupted(
     error = Interrupted("interrupted", node=node, statement=statement, advice=advice).amended(detail=but)
     if runs:
         error = error.amended(detail=GOES_ON)
-    return error.amended(Effect.TRANSACTION_LOST) if loss else error
+    return error.amended(Effect.TRANSACTION_LOST, asks_for_rollback=True) if loss else error
 
 
 def interrupted_behind(statement: str) -> Interrupted:
@@ -276,6 +276,7 @@ class TransactionLost(NotApplied):
     """The open transaction died with its connection: none of its statements was applied."""
 
     advice = "Run ROLLBACK, then begin the transaction again."
+    asks_for_rollback = True
 
 
 def how_to_find_out(
@@ -309,13 +310,20 @@ def how_to_find_out(
 MAY_STILL_ARRIVE: str = LateAdvice(lambda command: how_to_find_out(command, may_arrive=True))
 
 
+class _HowToFindOut(LateAdvice):
+    """The advice after an unknown outcome, which has one more step if the request `may_still_arrive`."""
+
+    def __get__(self, error: Error | None, kind: type[Error]) -> str:
+        return how_to_find_out(LateAdvice.shell_command, (error or kind).may_still_arrive)
+
+
 class OutcomeUnknown(OperationalError):
     """The statement was sent, but nothing tells whether it was applied. It must never be repeated blindly."""
 
     outcome = Outcome.UNKNOWN
     exit_code = ExitCode.UNKNOWN
     survives = False
-    advice: str = LateAdvice(lambda command: how_to_find_out(command, may_arrive=False))
+    advice: str = _HowToFindOut(lambda command: how_to_find_out(command, may_arrive=False))
 
 
 class LeadershipLost(OutcomeUnknown):
@@ -345,7 +353,7 @@ class ConnectionLost(OutcomeUnknown):
 class NoAnswer(OutcomeUnknown):
     """The node stopped answering while it ran the statement. Closing the connection does not stop it."""
 
-    advice = MAY_STILL_ARRIVE
+    may_still_arrive = True
 
 
 class ConnectionDropped(NoAnswer, ConnectionLost):
@@ -357,14 +365,16 @@ class ConnectionDropped(NoAnswer, ConnectionLost):
 class Abandoned(OutcomeUnknown):
     """The user stopped waiting for the answer. The server continues with what it has begun."""
 
-    advice = MAY_STILL_ARRIVE
+    may_still_arrive = True
 
 
 def interrupted_too(error: Error) -> Error:
     """Combine an answer that is an error with an interrupt that came before it. Kept for programs that import it."""
     kind = Abandoned if error.outcome is Outcome.UNKNOWN else Interrupted
     both = error.converted(kind, error.advice)
-    return both.amended(detail="interrupted", survives=error.survives, stays=error.stays)
+    return both.amended(
+        detail="interrupted", survives=error.survives, stays=error.stays, may_still_arrive=error.may_still_arrive
+    )
 
 
 class ServerFailed(OutcomeUnknown):

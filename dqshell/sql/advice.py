@@ -13,7 +13,6 @@ from ..errors import (
     InterfaceError,
     NoValue,
     ProgrammingError,
-    TransactionLost,
 )
 from ..output.console import Console
 from ..system.interrupts import note
@@ -49,11 +48,13 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
     """
     # The most specific cause goes first.
     advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
-    advice = advice or _habit_advice(error) or _name_advice(error, session, console) or error.advice
+    advice = advice or _habit_advice(error) or _name_advice(error, session, console)
+    if advice:
+        error = error.amended(advice=advice)
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
     if error.exit_code is ExitCode.USAGE and not isinstance(error, NoValue):
-        return error.amended(advice=advice, exit_code=ExitCode.FAILED)
-    return error.amended(advice=advice)
+        return error.amended(exit_code=ExitCode.FAILED)
+    return error
 
 
 def _dialect_advice(error: Error, script: str) -> str:
@@ -106,6 +107,6 @@ def for_a_script(error: Error, following: int, is_command: bool) -> Error:
     """
     if error.stays and is_command:
         return error.amended(advice=f"{error.advice} Then run the rest with --resume-from {following}.".lstrip())
-    if error.advice == TransactionLost.advice:  # which asks for a ROLLBACK at the prompt
+    if error.asks_for_rollback:  # which only a user at the prompt can type
         return error.amended(advice=RUN_AGAIN)
     return error

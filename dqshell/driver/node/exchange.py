@@ -389,7 +389,7 @@ class Exchange:
         else:
             what = "the node closed the connection"
         # A tunnel may still deliver what it has taken from us.
-        return ConnectionLost(what, node=self.address, advice=NoAnswer.advice if is_relayed else None)
+        return ConnectionLost(what, node=self.address).amended(may_still_arrive=is_relayed)
 
     # Answers that nobody reads.
 

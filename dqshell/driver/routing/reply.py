@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from time import monotonic
 from typing import Any
 
-from ...errors import GOES_ON, NoAnswer, OutcomeUnknown, TimedOut
+from ...errors import GOES_ON, NoAnswer, TimedOut
 from ...system.log import Logger
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
@@ -109,7 +109,7 @@ class ReplyTimeout:
         if other := link.other_leader():
             _log.info("%s has been silent for %.1f s, and %s leads now: giving up the wait", node, silent, other)
             message = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
-            raise NoAnswer(message, node=node, advice=OutcomeUnknown.advice)
+            raise NoAnswer(message, node=node).amended(may_still_arrive=False)
         _log.debug("%s has been silent for %.1f s, and no other node leads: waiting on", node, silent)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
         # By then, the connection has noticed if the network is the cause.

@@ -9,7 +9,6 @@ from ...errors import (
     Effect,
     Error,
     IntegrityError,
-    NoAnswer,
     NotApplied,
     NotSupportedError,
     OperationalError,
@@ -91,9 +90,8 @@ class Settlement:
     def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
         verdict = judge(error, self._sender.statement, self._state.transaction, commits)
         # The advice of the classes has the right steps, but knows neither the node nor the database.
-        # It is written anew each time that it is read, so errors without advice skip the comparison.
-        if verdict.advice and verdict.advice in (OutcomeUnknown.advice, NoAnswer.advice):
-            return verdict.amended(advice=self._how_to_find_out(verdict.node, verdict.advice == NoAnswer.advice))
+        if isinstance(verdict, OutcomeUnknown) and not verdict.has_own_advice:
+            return verdict.amended(advice=self._how_to_find_out(verdict.node, verdict.may_still_arrive))
         return verdict
 
     def _how_to_find_out(self, node: str | None, may_arrive: bool) -> str:
@@ -233,5 +231,5 @@ class Settlement:
             return verdict.amended(reason=f"{reason}, while the answer was awaited")
         failure = OperationalError(reason, node=verdict.node, statement=verdict.statement, advice=verdict.advice)
         if self._state.transaction.is_lost:
-            return failure.amended(Effect.TRANSACTION_LOST)
+            return failure.amended(Effect.TRANSACTION_LOST, asks_for_rollback=verdict.asks_for_rollback)
         return failure

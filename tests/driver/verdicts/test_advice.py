@@ -10,6 +10,7 @@ import pytest
 from dqshell import errors
 from dqshell.driver import SPARE, VOTER, ServerInfo
 from dqshell.errors import Error
+from dqshell.sql.advice import for_a_script
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     BUG,
@@ -173,3 +174,18 @@ def test_the_log_says_why_there_is_no_retry(sim, caplog, script, sql, fault, why
 @pytest.mark.parametrize(("script", "facts"), [([], ["unknown"]), (["BEGIN"], ["not applied", "transaction lost"])])
 def test_the_log_has_the_outcome_of_a_failed_statement(sim, caplog, script, facts, fault):
     assert log_of(sim, caplog, INSERT, fault, *script)[-1] == Facts("write", "outcome", *facts)
+
+
+@pytest.mark.parametrize("is_relayed", [False, True])
+def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim, is_relayed):
+    session = sim.session()
+    sim.streams[0].is_relayed = is_relayed
+    sim.fail(INSERT, CRASH)
+    error = failure(session, INSERT)
+    assert (error.may_still_arrive, f"--away-from {N1}" in error.advice) == (is_relayed, is_relayed)
+
+
+@pytest.mark.parametrize("error", [errors.TransactionLost("lost"), errors.interrupted("lost")])
+def test_a_script_is_not_asked_for_a_rollback_and_keeps_other_advice(error):
+    assert ("ROLLBACK" in error.advice, "ROLLBACK" in for_a_script(error, 2, False).advice) == (True, False)
+    assert for_a_script(error.amended(advice="Wait."), 2, False).advice == "Wait."
