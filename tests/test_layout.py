@@ -273,6 +273,17 @@ def test_the_terminal_stays_in_the_repl_and_the_world_out_of_wire() -> None:
     demand_none(kept_out(ROOT))
 
 
+def test_only_known_modules_stop_a_look_before_all_nodes_have_answered() -> None:
+    """After such a look, healthy nodes seem to be offline. Use a function of cluster/status/lookup.py instead."""
+    early = [one for one in imports(ROOT) if one.name in ("once_led", "once_heard")]
+    assert {one.importer.removeprefix(f"{PACKAGE}.") for one in early} <= {
+        "cluster.status.lookup",
+        "cluster.leadership.handover",  # it asks only who leads
+        "sandbox.local",  # the processes tell it which nodes run
+        "monitoring.report",  # it gives the other nodes more time
+    }
+
+
 def test_modules_are_named_for_what_they_hold() -> None:
     modules = [*python_files(ROOT).values(), *(ROOT / "tests").rglob("*.py")]
     demand_none(path.relative_to(ROOT) for path in modules if path.stem in SAYS_NOTHING)

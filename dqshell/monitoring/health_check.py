@@ -114,7 +114,7 @@ def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
     """
     observer = Observer(target, console, with_releases=True, wait=target.wait)
-    view = observer.settled(look_at_all(console, target))
+    view = observer.settled(look_at_all(console, target, needs_members=False))
     while view.leader is None and (view.majority_answers or view.unreached_leader):
         reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
         if not observer.countdown.keep_waiting(reason):

@@ -7,13 +7,12 @@ from collections.abc import Iterator, Sequence
 
 from ..cluster.status.agreement import disagreements, outdated
 from ..cluster.status.health import for_a_majority
-from ..cluster.status.lookup import look_at_all, look_briefly
+from ..cluster.status.lookup import look_at_all, look_briefly, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import role_name
 from ..errors import NoLeader
 from ..output.console import Cell, Console
-from ..system.shell_command import shell_command
 
 Row = dict[str, Cell]
 
@@ -27,7 +26,7 @@ def show_nodes(console: Console, target: Target) -> None:
 
     Raises NoLeader after that if there is no leader.
     """
-    view = look_at_all(console, target)
+    view = look_at_all(console, target, needs_members=False)
     if console.is_for_a_person:
         columns, rows = _table_for_a_person(view, console.environment.width)
     else:
@@ -141,18 +140,6 @@ def _no_leader(view: View) -> NoLeader:
     return NoLeader(why_no_leader(view), advice=advice)
 
 
-def why_no_leader(view: View) -> str:
-    """Say whether a majority of the voters is missing, or only has not elected a leader yet."""
-    if view.authority is None:
-        return view.no_members
-    voters = len(view.voters)
-    answering = sum(node.is_online for node in view.voters)
-    if answering < view.quorum:
-        return f"no leader: {voters - answering} of {voters} voters unreachable, no majority"
-    health = shell_command("dqshell", "health")
-    return f"no leader now, though {answering} of {voters} voters answer: `{health}` waits for an election"
-
-
 def unconfirmed(leader: Node) -> str:
     return f"{leader.address} says that it leads, but no majority of the voters agrees"
 
@@ -165,10 +152,7 @@ def show_like_go_dqlite(console: Console, target: Target) -> None:
     if console.is_for_a_person or console.settings.mode not in ("list", "json"):
         show_nodes(console, target)
         return
-    view = look_briefly(console, target)
-    if view.authority is None:
-        raise NoLeader(view.no_members)
-    members = view.authority.members
+    members = look_briefly(console, target).members()
     if console.settings.mode == "json":
         objects = [{"ID": member.id, "Address": member.address, "Role": member.role} for member in members]
         console.line(json.dumps(objects, indent="\t"))

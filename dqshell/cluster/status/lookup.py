@@ -1,12 +1,23 @@
-"""Find the nodes, one of them, or the leader, without waiting for more than a command needs."""
+"""Find the nodes, one of them, or the leader, without waiting for more than a command needs.
+
+    to show the state of nodes              look_at_all
+    to learn who leads, or who is a member  look_briefly
+    to work with one node                   find_node, connect_to_leader
+    to plan a change                        survey, in survey.py
+    to wait until something has happened    Observer, in observer.py
+
+A look that stops early has not heard some healthy nodes, and its View lists them as offline. So no such View leaves
+this module.
+"""
 
 from __future__ import annotations
 
 from functools import partial
 
-from ...driver import Connection, Listener, Search
+from ...driver import Connection, Listener, Search, ServerInfo
 from ...driver.routing.leader import search_with_others
 from ...errors import NoLeader
+from ...system.shell_command import shell_command
 from .node import Node, View
 from .probe import look, once_heard, once_led
 from .target import Target
@@ -15,19 +26,56 @@ _BRIEF_STEP = 2.0  # seconds for a step with a node, if a program waits that has
 _SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader is known
 
 
-def look_at_all(listener: Listener, target: Target) -> View:
+class Leadership:
+    """Who leads, and who the members are. It does not tell which of them are online: `look_at_all` does."""
+
+    def __init__(self, view: View) -> None:
+        self.leader = view.leader
+        self.leader_is_confirmed = view.leader_is_confirmed
+        self._view = view
+
+    def members(self) -> list[ServerInfo]:
+        """The leader's list of members, or else that of another node. Raises NoLeader if no node has one."""
+        if self._view.authority is None:
+            raise NoLeader(self._view.no_members)
+        return self._view.authority.members
+
+    def no_leader(self) -> NoLeader:
+        """The error to raise if there is no `leader`. In that case, every node was awaited."""
+        view = self._view
+        return view.out_of_reach() or NoLeader(why_no_leader(view), view.report())
+
+
+def look_at_all(listener: Listener, target: Target, *, needs_members: bool = True) -> View:
     """The cluster, with the status and the release of each node.
 
     Once the leader is known, silent nodes do not get all of their time, which is long enough for a busy leader.
+
+    Raises NoLeader if no node tells who the members are. A caller that reports this itself turns `needs_members` off.
     """
     wait_rule = once_led(_SHARE_OF_TIMEOUT * target.network.timeout)
-    return look(target.addresses, target.network, listener=listener, wait_rule=wait_rule, with_releases=True)
+    view = look(target.addresses, target.network, listener=listener, wait_rule=wait_rule, with_releases=True)
+    if needs_members and view.authority is None:
+        raise NoLeader(view.no_members, view.report(), view.how_to_connect)
+    return view
 
 
-def look_briefly(listener: Listener, target: Target) -> View:
-    """The cluster, without waiting for nodes once the leader is known."""
+def look_briefly(listener: Listener, target: Target) -> Leadership:
+    """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
     timeout = min(target.network.timeout, _BRIEF_STEP)
-    return look(target.addresses, target.network, timeout, listener, wait_rule=once_led())
+    return Leadership(look(target.addresses, target.network, timeout, listener, wait_rule=once_led()))
+
+
+def why_no_leader(view: View) -> str:
+    """Say whether a majority of the voters is missing, or only has not elected a leader yet."""
+    if view.authority is None:
+        return view.no_members
+    voters = len(view.voters)
+    answering = sum(node.is_online for node in view.voters)
+    if answering < view.quorum:
+        return f"no leader: {voters - answering} of {voters} voters unreachable, no majority"
+    health = shell_command("dqshell", "health")
+    return f"no leader now, though {answering} of {voters} voters answer: `{health}` waits for an election"
 
 
 def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool = False) -> Node:

@@ -217,7 +217,10 @@ class _Round:
 
 
 def once_led(more: float = 0.0) -> WaitRule:
-    """A rule that stops `more` seconds after a majority of the voters has named the leader."""
+    """A rule that stops `more` seconds after a majority of the voters has named the leader.
+
+    Nodes that have not answered by then count as offline. So with little time, use the View only to learn who leads.
+    """
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)

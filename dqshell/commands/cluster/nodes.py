@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from ...cluster.status.lookup import connect_to_leader, look_briefly
+from ...cluster.status.lookup import Leadership, connect_to_leader, look_briefly
 from ...config.schema import MILLISECONDS, number
-from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused
-from ...monitoring.node_table import show_nodes, unconfirmed, why_no_leader
+from ...errors import Cancelled, ConfigurationError, ExitCode, Refused
+from ...monitoring.node_table import show_nodes, unconfirmed
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
@@ -83,14 +83,14 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> Result:
     if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
         from ...cluster.status.survey import survey
 
-        view = survey(target, console, patient)
+        view = Leadership(survey(target, console, patient))
     if view.leader is None and target.wait:
         with connect_to_leader(console, target, patient) as connection:
             found = connection.server
         assert found is not None
         return _leader_result(found.address, found.id, None, id)
     if view.leader is None:
-        raise view.out_of_reach() or NoLeader(why_no_leader(view), view.report())
+        raise view.no_leader()
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
     return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, id)

@@ -181,7 +181,7 @@ def _check_cluster(call: Call) -> Finding:
         target = call.target
     except Error as error:
         return Finding(BAD, error.message, error.advice)
-    view = look_at_all(call.console, target)
+    view = look_at_all(call.console, target, needs_members=False)
     health = Health(view, target.listed, None)
     if health.state == GREEN:
         return Finding(OK, health.summary)
