@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 from dqshell.driver.quirks.releases import KINDS, Releases
 from dqshell.wire import messages
 from dqshell.wire.messages import Failure, Server, ServerInfo
+from tests.driver.kinds import since
+from tests.driver.simulated import NEWEST
 from tests.wire.naive import encode_pages
 
 if TYPE_CHECKING:
@@ -36,7 +38,7 @@ class Pretender(socketserver.ThreadingTCPServer):
     daemon_threads = True
     allow_reuse_address = True
 
-    def __init__(self, kind: Releases = KINDS[-1]) -> None:
+    def __init__(self, kind: Releases = NEWEST) -> None:
         super().__init__(("127.0.0.1", 0), _Conversation)
         self.kind = kind
         self.address = "{}:{}".format(*self.server_address[:2])
@@ -53,13 +55,13 @@ class Pretender(socketserver.ThreadingTCPServer):
     def answer(self, kind: int, schema: int, body: bytes) -> messages.Response | Sequence[bytes]:
         """The answer to one request; that of a query as its pages."""
         if schema and self.kind != KINDS[0]:
-            return Failure(1 if KINDS.index(self.kind) > 1 and kind != messages.Leader.type else 1005, "unrecognized")
+            return Failure(1 if self.kind in since("1.18.2") and kind != messages.Leader.type else 1005, "unrecognized")
         if kind == messages.Leader.type:
             return Server(self.names.id, self.names.address)
         if kind == messages.Cluster.type:
             return messages.Servers([ServerInfo(one.id, one.address, messages.VOTER) for one in self.members])
         if kind == messages.Dump.type:
-            if self.kind != KINDS[-1]:
+            if self.kind not in since("1.18.3"):
                 return messages.Files([messages.File("x", b""), messages.File("x-wal", b"")])
             return Failure(1002, "database does not exists")
         if kind == messages.Open.type:

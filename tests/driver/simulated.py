@@ -17,19 +17,20 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.driver import VOTER, Limits, Listener, Network, ServerInfo, Session
-from dqshell.driver.quirks.releases import KINDS, Releases
+from dqshell.driver.quirks.releases import Releases
 from dqshell.errors import Cancelled, NodeUnreachable
 from dqshell.system.interrupts import raise_if_interrupted
 from dqshell.wire import messages
 from dqshell.wire.framing import HANDSHAKE, Frame, encode_frame
 from dqshell.wire.messages import Failure
+from tests.driver.kinds import kind_of, since
 from tests.wire.naive import encode_pages
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
-OLDEST, V1_18_1, V1_18_2, NEWEST = KINDS
+OLDEST, V1_18_1, V1_18_2, NEWEST = map(kind_of, ["1.11.1", "1.18.1", "1.18.2", "1.18.7"])
 N1, N2, N3, N4, N5 = (f"n{number}.invalid:1" for number in range(1, 6))
 
 END, SILENCE = "the node closes the connection", "nothing comes"
@@ -286,7 +287,7 @@ class _Stream:
     def _serve(self, frame: Frame) -> None:
         cluster = self._cluster
         if frame.schema > 1:  # the questions of releases.identify
-            code = 1 if cluster.kind in (V1_18_2, NEWEST) else 1005
+            code = 1 if cluster.kind in since("1.18.2") else 1005
             known = messages.Server(0, "") if cluster.kind is OLDEST else Failure(code, "unrecognized")
             self._coming.append(messages.encode(known))
             return
@@ -371,7 +372,7 @@ class _Stream:
         database, kind = self.database, self._cluster.kind
         assert database is not None
         for at, statement in enumerate(_statements(sql)):
-            if "PRAGMA delete_database" in statement and kind is NEWEST:
+            if "PRAGMA delete_database" in statement and kind in since("1.18.3"):
                 if not database.in_transaction:
                     return Failure(1, "delete_database needs a transaction")
                 (self._cluster.directory / self._name).unlink()
@@ -390,7 +391,7 @@ class _Stream:
         content = b""
         if (cluster.directory / name).exists():
             content = repr(cluster.connect(name).execute("SELECT name FROM sqlite_master").fetchall()).encode()
-        elif cluster.kind is NEWEST:
+        elif cluster.kind in since("1.18.3"):
             return Failure(1002, "database does not exists")
         content += bytes(-len(content) % 8)
         return messages.Files([messages.File(name, content), messages.File(f"{name}-wal", b"")])

@@ -15,6 +15,7 @@ from dqshell.driver.quirks.refusals import check_database
 from dqshell.driver.quirks.releases import KINDS, Releases, identify
 from dqshell.errors import EndangersServer, Error, ExitCode, NodeUnreachable, Outcome, SandboxError
 from tests.conftest import running_sandbox
+from tests.driver.kinds import kind_of
 
 from .nodes import wait_until
 
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-OLD, MIDDLE, OF_1_18_2, NEW = KINDS
+OLD, MIDDLE, OF_1_18_2, NEW = map(kind_of, ["1.11.1", "1.18.1", "1.18.2", "1.18.7"])
 ALMOST_ALL = (OLD, MIDDLE, NEW)
 
 PATIENT = Limits(busy=0.1)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import re
+from itertools import combinations
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Connection
-from dqshell.driver.quirks import releases
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, RUNS_ALONE, Releases, identify
 from tests.conftest import ROOT, server_version
+from tests.driver.kinds import FLAWS, kind_of
 
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
@@ -28,8 +30,7 @@ APPLICATIONS = {
     "MicroCloud, MicroOVN, Juju 4.1": "1.18.7",
     "Incus 6 and 7": "1.15.0",  # cowsql 1.15.9, a fork of this release
 }
-OLD, MIDDLE, OF_1_18_2, NEW = KINDS
-DIFFERENCES = {name: value for name, value in vars(releases).items() if isinstance(value, Releases)}
+OLD, MIDDLE, OF_1_18_2 = map(kind_of, ["1.11.1", "1.18.1", "1.18.2"])
 
 
 def test_every_node_of_a_cluster_tells_what_kind_it_is(cluster: Sandbox) -> None:
@@ -57,8 +58,18 @@ def test_a_work_around_ends_with_the_release_that_needs_none(difference: Release
 
 def test_the_kinds_cover_all_releases_and_every_difference_concerns_one() -> None:
     assert (KINDS[0].first, KINDS[-1].last) == ("", "")
-    for name, difference in DIFFERENCES.items():
+    for name, difference in FLAWS.items():
         assert any(kind.may(difference) for kind in KINDS), name
+
+
+def test_no_release_is_of_two_kinds() -> None:
+    assert not any(one.may(other) for one, other in combinations(KINDS, 2))
+
+
+def test_no_test_depends_on_the_number_of_kinds() -> None:
+    """Name a kind with `kind_of`. Unpacking all of them fails as soon as there is one more."""
+    unpacking = re.compile(r"^ *\w+(, \w+)+ = (releases\.)?KINDS$", re.MULTILINE)
+    assert [path for path in (ROOT / "tests").rglob("*.py") if unpacking.search(path.read_text("utf-8"))] == []
 
 
 def test_the_manual_has_the_same_releases() -> None:
@@ -69,6 +80,6 @@ def test_the_manual_has_the_same_releases() -> None:
         application: release.split()[0] for application, release in cells if application in APPLICATIONS
     } == APPLICATIONS
     told = [releases for releases, _ in cells if releases[-1:].isdigit() or releases.endswith(" on")]
-    spans = {str(difference) for difference in DIFFERENCES.values()}
+    spans = {str(difference) for difference in FLAWS.values()}
     assert len(told) > 5
     assert set(told) - set(APPLICATIONS) <= spans

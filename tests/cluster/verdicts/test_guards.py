@@ -14,7 +14,7 @@ from dqshell.cluster.readiness.write_probe import prove_write
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
-from dqshell.driver.quirks.releases import KINDS
+from dqshell.driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS
 from dqshell.driver.quirks.write_lock import when_unlocked
 from dqshell.driver.routing.cluster_cache import Databases
 from tests.cluster.views import voters
@@ -251,7 +251,7 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     sim.kind = kind
     sim.sqlite.execute("BEGIN IMMEDIATE")
     problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))[1]
-    assert (problem, N1 in problem) == (Facts("db", 5), kind in (V1_18_2, NEWEST))
+    assert (problem, N1 in problem) == (Facts("db", 5), kind.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS))
     assert ("hide" in problem) == ("Do not transfer" in problem) == (kind is V1_18_2)
     assert problem == Facts(f"restart {N1}" if kind is V1_18_2 else "transfer the leadership")
 
