@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from ..driver import Result, Session, Value
-from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS
+from ..driver.quirks.releases import RUNS_ALONE, needs_cleanup
 from ..sqltext.quoting import quoted
 from ..sqltext.subquery import Subquery
 from .consistent_read import Reader
@@ -46,7 +46,8 @@ class WholeTexts:
         tests = [_HAS_NUL.format(place) for place in self._places]
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
         any_nul = " OR ".join(tests)
-        if isinstance(self._reader, Session) and not self._reader.kind.may(HANGS_ON_CUT_RESULTS):
+        reader = self._reader
+        if isinstance(reader, Session) and reader.kind.may(RUNS_ALONE) and not needs_cleanup(reader.kind):
             # These older servers serve nobody else until a query has filled a message. A sample of the other rows
             # fills one for about each 4,000 rows, or fewer. For newer servers, a long result is the greater risk.
             return f"{self._query.select(flags)} WHERE {any_nul} OR random() % 16 = 0"

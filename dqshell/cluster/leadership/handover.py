@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from time import monotonic
 
 from ...driver import Connection, Listener, ServerInfo
-from ...driver.quirks.releases import KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, identify
+from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, identify, is_harmed_by_transfers
 from ...errors import (
     Abandoned,
     AdministrationFailed,
@@ -111,7 +111,7 @@ def hand_over(
                 advice="It may still do so: check the nodes.",
             ) from None
         finally:
-            if may_have_moved and release.may(KEEPS_TRANSACTIONS):
+            if may_have_moved and is_harmed_by_transfers(release):
                 policy.former_leaders.add(old)
                 report_kept_writes(old, handing, network, listener)
             elif isinstance(refusal, NoAnswer) and release.may(WAITS_FOR_STATEMENTS):

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, set_mark
-from ...driver.quirks.releases import KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases
+from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, Releases, is_harmed_by_transfers
 from ...errors import DatabaseError, NotLeader, Refused
 from ...system.deadline import Deadline
 from ...wire import messages
@@ -89,7 +89,7 @@ def preparing(view: View, release: Releases, network: Network, listener: Listene
     """Let the writes on the leader, which runs this `release`, end. Raises NotLeader."""
     assert view.leader is not None
     leader = view.leader.address
-    if release.may(KEEPS_TRANSACTIONS):
+    if is_harmed_by_transfers(release):
         with ExitStack() as connections:
             yield _shut_writers_out(view, network, policy, connections)
         return

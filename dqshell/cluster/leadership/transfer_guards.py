@@ -9,7 +9,13 @@ from enum import Enum, auto
 from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, set_mark
-from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
+from ...driver.quirks.releases import (
+    HANGS_ON_CUT_RESULTS,
+    KEEPS_TRANSACTIONS,
+    Releases,
+    identify,
+    is_harmed_by_transfers,
+)
 from ...driver.quirks.write_lock import take_write_lock, when_unlocked
 from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from ..planning.known_databases import known_databases
@@ -41,7 +47,7 @@ def release_of(address: str, network: Network) -> Releases | None:
 def must_not_lead_again(address: str, network: Network) -> bool:
     """Whether this node, once it has lost the leadership, must be restarted before it leads again: dqlite 1.18.2."""
     release = release_of(address, network)
-    return release is not None and release.may(KEEPS_TRANSACTIONS)
+    return release is not None and is_harmed_by_transfers(release)
 
 
 def database_to_lock(view: View, network: Network, policy: Policy) -> str:
@@ -109,7 +115,7 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
     may last, if that is more. It may be that of a new transaction, and then the next transfer would crash the node.
     """
     release = release_of(leader, network)
-    if release is None or not release.may(HANGS_ON_CUT_RESULTS):
+    if release is None or not release.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS):
         return False
     if not databases:
         listener.notice(f"not checked: whether {leader} serves clients, because no database is known to exist")

@@ -1,4 +1,4 @@
-"""Read a result to its end before its connection closes, on servers that need that (releases.HANGS_ON_CUT_RESULTS).
+"""Read a result to its end before its connection closes, on servers that need that (releases.needs_cleanup).
 
 No request stops a query. If the connection closes while a result of more than one frame is being sent, the query stays
 open until the node is restarted, and so does its transaction. So the rest is discarded first. If that fails, the user

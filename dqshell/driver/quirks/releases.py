@@ -1,8 +1,8 @@
 """Know what releases of dqlite do differently, and find out which of them answers.
 
-Work-arounds refer to this table, so a release that mends something ends its work-around here. docs/internals/servers.md
-shows users the part that they notice, and the release that each application runs. The tests show each crash: a failed
-assertion or a segmentation fault ends the whole node, and the same statement then ends the next leader, too.
+docs/internals/servers.md shows users the part that they notice, and has the steps for a new release. The tests show
+each crash: a failed assertion or a segmentation fault ends the whole node, and the same statement then ends the next
+leader, too.
 
 The protocol has no version. But `identify` asks harmless questions whose answers have changed over time, and so narrows
 the release down to one of KINDS:
@@ -12,6 +12,9 @@ the release down to one of KINDS:
         ...
 
 That is right for what happens on this one node. For anything that is replicated, ask routing/member_releases.py.
+
+A guard names every flaw that it protects against, even if they have the same range today. It is on for a whole kind if
+one release of that kind has the flaw. So closing a flaw's range ends no guard until the mended releases are a new kind.
 """
 
 from __future__ import annotations
@@ -48,9 +51,10 @@ class Releases:
             return f"from {self.first} on"
         return f"{self.first} to {self.last}"
 
-    def may(self, do: Releases) -> bool:
-        """Whether one of these servers does what those releases do."""
-        return not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
+    def may(self, do: Releases, *others: Releases) -> bool:
+        """Whether one of these servers does what those releases do, or what any of the `others` do."""
+        overlaps = not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
+        return overlaps or any(map(self.may, others))
 
 
 def _is_before(version: str, other: str) -> bool:
@@ -158,6 +162,21 @@ QUESTIONS = (
 """What `identify` asks, with the schema of each request."""
 
 
+def needs_cleanup(kind: Releases) -> bool:
+    """Whether each query on such a server must be followed to its end, even if its rows are wanted late or never.
+
+    HANGS_ON_CUT_RESULTS  the connection must not close before that
+    DIES_OF_READERS       the query must end soon, so a slow program's rows are read ahead (sessions/background.py)
+    WAITS_FOR_STATEMENTS  a transfer must know whether an interrupted query still runs (cut_results.is_discarding)
+    """
+    return kind.may(HANGS_ON_CUT_RESULTS, DIES_OF_READERS, WAITS_FOR_STATEMENTS)
+
+
+def is_harmed_by_transfers(kind: Releases) -> bool:
+    """Whether a write can damage such a leader while it hands over (see cluster/leadership/old_leader.py)."""
+    return kind.may(KEEPS_TRANSACTIONS, MIXES_PAGES)
+
+
 def identify(connection: Connection) -> Releases:
     """Find out what kind of server answers. It need not lead. Raises NodeUnreachable.
 
@@ -170,7 +189,7 @@ def identify(connection: Connection) -> Releases:
         kind, evidence = _kind_of(connection)
         connection.release = kind
         _log.debug("%s runs dqlite %s: it %s", connection.address, kind, evidence)
-    if kind.may(HANGS_ON_CUT_RESULTS) and connection.cleanup is None:
+    if needs_cleanup(kind) and connection.cleanup is None:
         connection.cleanup = Cleanup()
     return kind
 

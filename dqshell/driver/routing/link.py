@@ -33,7 +33,7 @@ from ..node.connection import Connection
 from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
-from ..quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify
+from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
 from .cluster_identity import another_cluster, half_remain, keys, shared
 from .leader import Search, search_with_others
 from .network import Limits, Listener, Network
@@ -257,7 +257,7 @@ class Link:
         self.voters = Voters(connection.server, members, self.network)
         self.vote = self.voters.ask(search=self._latest_search) if is_for_reading else None
         self.kind = identify(connection)
-        if self.kind.may(HANGS_ON_CUT_RESULTS):
+        if needs_cleanup(self.kind):
             is_deposed = partial(self._leader_besides, connection.address)
             goes_on = self.kind.may(KEEPS_TRANSACTIONS)
             connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on, members)
