@@ -4,7 +4,7 @@ INSERT, UPDATE, DELETE: when one fails under FAIL, the rows that it changed befo
 on do not commit these rows outside a transaction, and leave the database locked. So we send the statement with BEGIN
 and COMMIT in one request. If it fails, another COMMIT keeps the rows that stay.
 
-CREATE, DROP, ALTER, REINDEX: their size is checked before their COMMIT (see large_commits.py).
+These, and CREATE, DROP, ALTER, REINDEX: their size is checked before their COMMIT (see large_commits.py).
 
 PRAGMA delete_database, on servers from 1.18.3 on: ROLLBACK does not undo it, and the server crashes if the connection
 ends before the COMMIT. So we send it in one request, too, and never inside the user's own transaction.

@@ -30,7 +30,7 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import safe_to_send_ahead
 from ..node.exchange import Patience
 from ..quirks.refusals import check_statement, holds_anyway, spills
-from ..quirks.releases import COUNTS_IN_A_BYTE, HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL
+from ..quirks.releases import COUNTS_IN_A_BYTE, KEEPS_LOCK_AFTER_FAIL, needs_cleanup
 from ..routing.member_releases import check_members
 from ..routing.reply import ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
@@ -172,7 +172,7 @@ class Sender:
         """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
         nothing must be sent."""
         state = self._state
-        if self._behind and state.link.kind.may(HANGS_ON_CUT_RESULTS):
+        if self._behind and needs_cleanup(state.link.kind):
             self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
         with Unsent(connection):
             self._keeper.idle.resume(connection, self.statement)
@@ -263,7 +263,7 @@ class Sender:
         if state.transaction.is_open:
             return False
         if statement.changes_rows:
-            return not state.unsafe and state.link.kind.may(KEEPS_LOCK_AFTER_FAIL)
+            return state.commits.are_dangerous or (not state.unsafe and state.link.kind.may(KEEPS_LOCK_AFTER_FAIL))
         return statement.verb in _CHANGES_SCHEMA and statement.lasts and state.commits.are_dangerous
 
     # The request.
