@@ -39,7 +39,7 @@ from ...wire.messages import VOTER, Result, ServerInfo
 from ...wire.values import Params
 from ..node.connection import Connection, Meanwhile, Unsent
 from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
-from ..quirks.releases import KEEPS_LOST_COMMITS
+from ..quirks.releases import DIES_OF_READERS, KEEPS_LOST_COMMITS, Releases
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
 
@@ -93,20 +93,21 @@ class LargeCommits:
         """The size of the database at the last look; 0 on a server that needs none."""
         return self._pages_before
 
-    def _are_dangerous(self, members: Sequence[ServerInfo]) -> bool:
-        if self._is_off or not self._link.kind.may(KEEPS_LOST_COMMITS):
+    def _is_exposed(self, members: Sequence[ServerInfo], *flaws: Releases) -> bool:
+        if self._is_off or not self._link.kind.may(*flaws):
             return False
         return sum(member.role == VOTER for member in members) > 1  # a single voter never loses the leadership
 
     def questions(self, members: Sequence[ServerInfo]) -> tuple[str, ...]:
         """What `connected` will ask, so that it can be sent along with the opening of the database."""
-        return (_MEASURE,) if self._are_dangerous(members) else ()
+        # large_loads.py needs the size, too.
+        return (_MEASURE,) if self._is_exposed(members, KEEPS_LOST_COMMITS, DIES_OF_READERS) else ()
 
     def connected(self, connection: Connection) -> None:
         """Learn the size of the database. If that fails, it counts as empty."""
-        self.are_dangerous = self._are_dangerous(self._link.members)
+        self.are_dangerous = self._is_exposed(self._link.members, KEEPS_LOST_COMMITS)
         self.rows = self._rows_before = self._pages_before = 0
-        if self.are_dangerous and not self._link.is_bare:
+        if self.questions(self._link.members) and not self._link.is_bare:
             with suppress(DatabaseError):
                 self._measure(connection)
         self.finish(connection)
