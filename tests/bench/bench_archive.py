@@ -2,11 +2,15 @@
 
 A data directory gets the pages that SQLite writes, and is archived as often as it would be. LXD's idle members write
 every 10 seconds, and Kubernetes as many as 50 times a second: leases and objects, with their old values.
+After each run, the baseline packs the same new entries.
 """
 
 from __future__ import annotations
 
+import lzma
+import os
 import tempfile
+import zlib
 from pathlib import Path
 from time import process_time
 from typing import TYPE_CHECKING
@@ -23,6 +27,8 @@ if TYPE_CHECKING:
 
 DAY = 86400
 SEGMENT = 8_000_000  # bytes, roughly
+# The archive's settings are repeated here, so that slower ones would show in the ratio.
+XZ = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << 22, "mf": lzma.MF_HC4, "nice_len": 273, "depth": 1}
 
 LXD = (
     "CREATE TABLE nodes(id INTEGER PRIMARY KEY, name TEXT, address TEXT, heartbeat DATETIME)",
@@ -64,6 +70,18 @@ def kine(number: int) -> str:
     )
 
 
+def bare_packing(file: Path, entries: list[bytes]) -> float:
+    """The CPU time to read these entries from a file, compute their checksum, compress them and store them."""
+    file.write_bytes(b"".join(entries))
+    started = process_time()
+    data = file.read_bytes()
+    zlib.crc32(data)
+    with file.with_suffix(".xz").open("wb", buffering=0) as packed:
+        packed.write(lzma.compress(data, check=lzma.CHECK_CRC32, filters=[XZ]))
+        os.fsync(packed.fileno())
+    return process_time() - started
+
+
 def measure(
     what: str, schema: tuple[str, ...], write: Callable[[int], str], rate: float, every: int, runs: int
 ) -> None:
@@ -72,13 +90,15 @@ def measure(
         path.mkdir()
         home, database = Home(path), Recorded(Path(directory, "library"))
         waiting = [(1, COMMAND, database.run(statement) or b"") for statement in schema]
-        first, number, begin, cpu = 1, 0, 0, 0.0
+        first, number, begin, cpu, bare, written = 1, 0, 0, 0.0, 0.0, 0
         for run in range(runs + 1):
+            new = []
             while number < rate * every * run:
                 command = database.run(write(number))
                 number += 1
                 if not command:  # nothing has changed, so a node would write no entry
                     continue
+                new.append(command)
                 waiting.append((1, COMMAND, command))
                 if sum(len(data) for _, _, data in waiting[-1:]) * len(waiting) > SEGMENT:
                     (path / f"{first:016}-{first + len(waiting) - 1:016}").write_bytes(segment(waiting))
@@ -92,12 +112,16 @@ def measure(
                 size = sum(store.size_of(one.file) for one in store.files.segments())  # without what was merged
             if run:
                 cpu += process_time() - started
+                bare += bare_packing(Path(directory, "bare"), new)
+                written += sum(map(len, new))
             begin = begin or size
         database.connection.close()
     seconds = runs * every
     print(
-        f"{what}, --every {every}: {(size - begin) / seconds * DAY / 1e6:.1f} MB a day, "
-        f"{cpu / runs * 1000:.0f} ms of CPU time each, {cpu / seconds * 100:.2f} % of a core",
+        f"{what}, --every {every}: {written / number / 1000:.0f} KB a write, "
+        f"{(size - begin) / seconds * DAY / 1e6:.1f} MB a day, "
+        f"{cpu / runs * 1000:.0f} ms of CPU time each, {cpu / seconds * 100:.2f} % of a core; "
+        f"bare packing {bare / runs * 1000:.0f} ms, ratio {cpu / bare:.2f}",
         flush=True,
     )
 

@@ -2,7 +2,7 @@
 
 Most transactions write 50 random bytes to a random row of a large table, so the archive hardly compresses. Each 200th
 changes a small table, and each 5,000th another. The archive is copied after each 1,000. FOLDER keeps it for the next
-run. Time is CPU time, but that of the first line is by the clock.
+run. Time is CPU time, but that of the first line is by the clock. The baseline unpacks all segments.
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ from pathlib import Path
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.recovery.data_places import DataPlace
-from tests.bench.big import PROGRAM, Run, first_line_after
+from tests.bench import bare, big
 from tests.data_directory.build import Home, snapshot_data
 from tests.history.recorded import Recorded
 
+_TURNS = 3
 _EACH = 1000
 _NUMBERS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 20000)"
 _TEXT = "printf('%100s', hex(randomblob(50)))"
@@ -64,10 +65,12 @@ def measure(path: Path, count: int) -> None:
         with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
             pool.submit(build, path, count).result()
     print(f"archive: {sum(map(os.path.getsize, (path / 'archive').iterdir())) / 1e6:.0f} MB")
-    for selection in "rare --key 1", "small --key 3", "large --key 17":
-        command = [PROGRAM, "history", "-q", "--directory", str(path / "archive"), "--table", *selection.split()]
-        run, first = Run(command), first_line_after(command)
-        print(f"--table {selection}: {run.cpu:.1f} s of CPU time, {run.memory:.0f} MiB, first line after {first:.1f} s")
+    history = [big.PROGRAM, "history", "-q", "--directory", str(path / "archive"), "--table"]
+    commands = {row: [*history, *row.split()] for row in ("rare --key 1", "small --key 3", "large --key 17")}
+    runs = big.in_turn(_TURNS, {"unpacking": bare.unpack(path / "archive"), **commands})
+    for row in commands:
+        times, last = big.cpu_compared(runs[row], runs["unpacking"], "unpacking"), runs[row][-1]
+        print(f"--table {row}: {times}; {last.memory:.0f} MiB, first line after {last.first:.1f} s")
 
 
 def main() -> None:

@@ -1,14 +1,18 @@
-"""How long a completion takes in a large schema: 5,000 tables with 50,000 columns. Milliseconds, median and worst."""
+"""How long a completion takes in a large schema: 5,000 tables with 50,000 columns.
+
+The baseline looks once at the beginning of each column's name. Times are CPU time.
+"""
 
 from __future__ import annotations
 
-import sys
 import time
 
 from dqshell.repl.candidates import candidates
 from dqshell.repl.catalog import SchemaNames
+from tests.bench import big
 
 TABLES, COLUMNS = 5000, 10
+RUNS = 30
 
 LONG = "SELECT " + ",\n".join(f"  t.column_{number % 10}_{number % 50} + {number}" for number in range(500))
 CASES = {
@@ -33,28 +37,26 @@ def catalog() -> SchemaNames:
     return SchemaNames(rows)
 
 
-def measure(runs: int = 30) -> dict[str, tuple[float, float]]:
-    """(median, worst) in milliseconds, by the name of the case."""
+def main() -> None:
     names = catalog()
-    results = {}
+    columns = [f"column_{column}_{table}" for table in range(TABLES) for column in range(COLUMNS)]
+    ratios = []
     for what, text in CASES.items():
         before, _, behind = text.partition("|")  # the cursor
         text, cursor = before + behind, len(before)
-        times = []
-        for _ in range(runs):
+        ours, theirs = [], []
+        for _ in range(RUNS):
             candidates(before[:-1] + behind, cursor - 1, names)  # at the key before
-            begun = time.perf_counter()
-            found = candidates(text, cursor, names)
-            times.append((time.perf_counter() - begun) * 1000)
-            assert found, what
-        times.sort()
-        results[what] = times[len(times) // 2], times[-1]
-    return results
+            begun = time.process_time()
+            assert candidates(text, cursor, names), what
+            ours.append((time.process_time() - begun) * 1000)
+            begun = time.process_time()
+            assert [name for name in columns if name.startswith("col")]
+            theirs.append((time.process_time() - begun) * 1000)
+        print(f"{what:30} {big.compared(ours, theirs, 'bare search', 'ms')}; at most {max(ours):.2f} ms")
+        ratios.append(big.ratio(ours, theirs))
+    print(f"the slowest: ratio {max(ratios):.2f}")
 
 
 if __name__ == "__main__":
-    worst = 0.0
-    for what, (median, most) in measure().items():
-        print(f"{what:30} {median:8.2f} {most:8.2f}")
-        worst = max(worst, median)
-    sys.exit(worst > 15.0)
+    main()

@@ -1,19 +1,26 @@
-"""What maintenance costs the applications of a sound cluster: no pause of their writes should exceed 100 ms.
+"""What maintenance costs the applications of a sound cluster: the pauses of their writes, and elections.
 
 Run it by `./dev bench drain`. A bare client writes all the time, on nodes with libdqlite's own timing. A pause is the
 time between two applied writes while dqshell runs, as a program of its own. Elections are counted by the term in the
 nodes' files.
+
+The baseline is the longest pause while bare TRANSFER requests pass the leadership once around the voters. It takes
+turns with the rolling restarts. It restarts no node, because that can cost an election of seconds if it is done by
+hand, and any pause would look short beside that.
 """
 
 from __future__ import annotations
 
 import statistics
 import tempfile
+import time
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from dqshell.sandbox.local import Sandbox
+from tests.aftermath import check
+from tests.bench import big
 from tests.cli.program import dqshell
 from tests.cluster.reboots import Machines, Writer, restart, term_of
 from tests.driver.nodes import leader_of
@@ -23,6 +30,7 @@ if TYPE_CHECKING:
 
 DRAINS = 7
 ROLLING_RESTARTS = 3  # of the same cluster, so that the later ones meet connections from before a restart
+STABLE = 1  # seconds between the return of a node and the next step
 
 
 class Cost(NamedTuple):
@@ -63,13 +71,24 @@ def rolling_restarts(voters: int, standbys: int, *options: str) -> list[Cost]:
     found = []
     with busy_cluster(voters, standbys, "standby") as (sandbox, writer, state):
         machines = Machines(state, lambda address, _: restart(sandbox, address))
-        words = "-s", ",".join(sandbox.addresses), "--database", "demo", "--stable", "1", *options
+        words = "-s", ",".join(sandbox.addresses), "--database", "demo", "--stable", str(STABLE), *options
         for _ in range(ROLLING_RESTARTS):
             term, failed, first = term_of(sandbox), len(writer.failed), writer.catch_up()
             done = machines.rolling_restart(*words)
             assert done.code == 0, done
             found.append(Cost(term_of(sandbox) - term, len(writer.failed) - failed, writer.longest_pause(first)))
     return found
+
+
+def pause_of_transfers(voters: int, standbys: int) -> float:
+    """The longest pause while each voter in turn becomes the leader, in milliseconds."""
+    with busy_cluster(voters, standbys, "standby") as (sandbox, writer, _):
+        first = writer.catch_up()
+        for _ in range(voters):
+            leader = check.leader(sandbox)
+            check.transfer(sandbox, sandbox.nodes[leader.number % voters])
+            time.sleep(STABLE)
+        return writer.longest_pause(first)
 
 
 def main() -> None:
@@ -80,18 +99,19 @@ def main() -> None:
             medians.append(statistics.median(found))
             what = f"{voters} voters{' and a spare' * spares}, {'the leader' if leads else 'a follower'}"
             print(f"drain, {what:<34} median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms", flush=True)
-    beyond = []
+    beyond, bare = [], []
     for voters, standbys, *options in (3, 0), (3, 2), (5, 0), (5, 2), (3, 0, "--no-proof"), (5, 0, "--no-proof"):
         elections, failed, found = zip(*rolling_restarts(voters, standbys, *options), strict=True)
         medians.append(statistics.median(found))
+        bare.append(pause_of_transfers(voters, standbys))
         beyond.append(max(elections) - (1 if options else voters + 1))
         what = " ".join([f"{voters} voters, {standbys} stand-bys", *options])
         print(
             f"rolling restart, {what:<33} at most {max(elections)} elections and {max(failed)} failed writes; "
-            f"longest pause: median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms",
+            f"longest pause: median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms; bare {bare[-1]:4.0f} ms",
             flush=True,
         )
-    print(f"in the worst median {max(medians):.0f} ms, of 100 that are allowed")
+    print(f"the worst median: {big.compared([max(medians)], [statistics.median(bare)], 'bare transfers', 'ms')}")
     print(f"elections beyond those allowed: {max(0, *beyond)}")
 
 

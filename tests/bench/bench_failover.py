@@ -1,7 +1,7 @@
-"""What a session adds to the election when its leader is killed: less than 100 ms in the median.
+"""What a session adds to the election when its leader is killed.
 
 Run it by `./dev bench failover`. From the moment at which another node first says that it leads, until a write of the
-session that lost its leader is applied there.
+session that lost its leader is applied there. The ratio compares the times from the kill until these two moments.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from dqshell.driver import Connection, Session
 from dqshell.sandbox.local import Sandbox
+from tests.bench import big
 from tests.driver.nodes import leader_of, mend
 
 FAILOVERS = 20
@@ -33,7 +34,7 @@ def first_claim(addresses: list[str]) -> float:
 
 
 def main() -> None:
-    added = []
+    outages, elections = [], []
     with Sandbox.private(3, latency_ms=LATENCY_MS) as sandbox, Session(sandbox.addresses, "demo") as session:
         session.run("CREATE TABLE t (n)")
         for number in range(FAILOVERS):
@@ -42,12 +43,16 @@ def main() -> None:
             others = [node.address for node in sandbox.nodes if node.number != leader]
             with ThreadPoolExecutor() as pool:
                 claimed = pool.submit(first_claim, others)
+                killed = time.monotonic()
                 sandbox.kill(leader)
                 session.run(f"INSERT INTO t VALUES ({number})")
-                added.append((time.monotonic() - claimed.result()) * 1000)
+                outages.append((time.monotonic() - killed) * 1000)
+                elections.append((claimed.result() - killed) * 1000)
             mend(sandbox)
+    added = [outage - election for outage, election in zip(outages, elections, strict=True)]
     print(f"added to the election, of {FAILOVERS}: {min(added):.0f} to {max(added):.0f} ms")
-    print(f"in the median {statistics.median(added):.0f} ms, of 100 that are allowed")
+    print(f"in the median {statistics.median(added):.0f} ms")
+    print(f"from the kill to the next write: {big.compared(outages, elections, 'the election', 'ms')}")
 
 
 if __name__ == "__main__":

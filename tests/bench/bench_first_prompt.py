@@ -1,12 +1,12 @@
-"""From start to the first prompt, on a cluster that is up: beyond what Python itself needs to start. Milliseconds.
+"""From start to the first prompt, on a cluster that is up. Milliseconds.
 
-Run it by `./dev bench first_prompt`. Whole processes on a terminal of their own, in turn with a bare Python.
+Run it by `./dev bench first_prompt`. Whole processes on a terminal of their own, in turn with a program that only
+shows prompt-toolkit's prompt.
 """
 
 from __future__ import annotations
 
 import os
-import statistics
 import sys
 import tempfile
 import time
@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING
 import pexpect
 
 from dqshell.sandbox.local import Sandbox
+from tests.bench import big
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 RUNS = 20
-LIMIT = 300.0
 
 
 def milliseconds(arguments: Sequence[str], shown: str, variables: dict[str, str]) -> float:
@@ -34,18 +34,17 @@ def milliseconds(arguments: Sequence[str], shown: str, variables: dict[str, str]
         child.close(force=True)
 
 
-def main() -> int:
+def main() -> None:
     with tempfile.TemporaryDirectory() as state, Sandbox.private(3, latency_ms=100) as sandbox:
         variables = {**os.environ, "XDG_STATE_HOME": state, "DQSHELL_CONFIG": "", "TERM": "xterm"}
         prompt = ["-m", "dqshell", "-s", ",".join(sandbox.addresses), "demo"]
-        bare = ["-c", "print('begun')"]
+        bare = ["-c", "import prompt_toolkit; prompt_toolkit.prompt('begun')"]
         pairs = [
             (milliseconds(bare, "begun", variables), milliseconds(prompt, "demo", variables)) for _ in range(RUNS + 1)
         ][1:]
-    python, first = (statistics.median(times) for times in zip(*pairs, strict=True))
-    print(f"Python {python:.0f} ms, the first prompt {first:.0f} ms: {first - python:.0f} ms more, at most {LIMIT:.0f}")
-    return int(first - python > LIMIT)
+    theirs, ours = zip(*pairs, strict=True)
+    print(f"the first prompt: {big.compared(ours, theirs, 'bare prompt', 'ms')}")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -39,7 +39,7 @@ LARGE = 250  # MB
 RUNS_IF_LARGE = 25
 BETWEEN_WRITES = 1 / 35  # seconds
 NEVER = 1_000_000  # changes until a snapshot, whose pause and memory would be blamed on a command
-GO, BARE = "go-dqlite's .dump", "bare DUMP and check"
+GO, BARE = "go-dqlite's .dump", "bare backup"
 OURS = {
     "SELECT 1": "-e 'SELECT 1'",
     "health": "health",
@@ -48,8 +48,9 @@ OURS = {
     **COMMANDS,
 }
 
+# What no backup can avoid: one DUMP request, the files on the disk, SQLite's check, and the checksum.
 BARE_PROGRAM = f"""
-import os, socket, sqlite3, struct, sys
+import hashlib, os, socket, sqlite3, struct, sys
 host, port = sys.argv[1].split(":")
 with socket.create_connection((host, int(port))) as peer, peer.makefile("rb") as answer:
     peer.sendall(struct.pack("<QIB3x8s", 1, 1, 15, b"{DATABASE}"))
@@ -62,6 +63,10 @@ with socket.create_connection((host, int(port))) as peer, peer.makefile("rb") as
             file.flush()
             os.fsync(file.fileno())
 assert sqlite3.connect("{DATABASE}").execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+digest = hashlib.sha256()
+with open("{DATABASE}", "rb") as file:
+    while piece := file.read(1 << 20):
+        digest.update(piece)
 """
 
 
@@ -144,7 +149,7 @@ def report(release: str, size: str, costs: dict[str, list[Cost]]) -> None:
     worst = max(OURS, key=partial(median, figure="pause"))
     print(f"failed writes: {sum(cost.failed for name in OURS for cost in costs[name])}")
     print(f"memory kept: {max(median(name, 'kept') for name in OURS):.0f} MB")
-    print(f"{size}: longest pause, of {worst}: ratio {median(worst, 'pause') / median(GO, 'pause'):.2f} to {GO}")
+    print(f"{size}: longest pause, of {worst}: ratio {median(worst, 'pause') / median(BARE, 'pause'):.2f} to {BARE}")
     print(
         f"{size}: time of backup: ratio {median('backup', 'seconds') / median(BARE, 'seconds'):.2f} to {BARE}",
         flush=True,

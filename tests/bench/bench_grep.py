@@ -3,12 +3,13 @@
 The transactions are like those of LXD, like those of Kubernetes, or on small rows. Each log is searched as an archive
 for a text that few rows have and for one that most transactions have, and as a data directory, although no node keeps
 so many entries. FOLDER keeps the logs for the next run; they take 4 GB. Time is CPU time, but that of the first line
-is by the clock.
+is by the clock. The baseline unpacks the archive.
 """
 
 from __future__ import annotations
 
 import os
+import statistics
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
@@ -19,11 +20,12 @@ from random import Random
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.recovery.data_places import DataPlace
+from tests.bench import bare, big
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
-from tests.bench.big import PROGRAM, Run, first_line_after
 from tests.data_directory.build import Home
 from tests.history.recorded import Recorded
 
+_TURNS = 3
 _BEGIN = 1_750_000_000  # the time of the first transaction
 _RARE_EACH = 5000  # transactions, of which one has the rare text
 _NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {})"
@@ -122,20 +124,23 @@ def measure(path: Path, application: str, count: int) -> None:
     if not path.exists():
         with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
             pool.submit(build, path, application, count).result()
-    common = _APPLICATIONS[application][3]
-    for place, kind, text in (
-        ("archive", "rare", "needle"),
-        ("archive", "common", common),
-        ("directory", "rare", "needle"),
-    ):
-        size = sum(map(os.path.getsize, (path / place).iterdir()))
-        command = [PROGRAM, "history", "-q", "--directory", str(path / place), "--grep", text]
-        run, first = Run(command), first_line_after(command)
-        print(
-            f"{application}, {place}, {kind} text: {run.cpu:.1f} s of CPU time, {run.memory:.0f} MiB, "
-            f"first line after {first:.1f} s ({size / 1e6:.0f} MB)",
-            flush=True,
-        )
+    packed, unpacked = (sum(map(os.path.getsize, (path / place).iterdir())) for place in ("archive", "directory"))
+    print(f"{application}: {packed / 1e6:.0f} MB, unpacked {unpacked / 1e6:.0f} MB")
+
+    def search(place: str, text: str) -> list[str]:
+        return [big.PROGRAM, "history", "-q", "--directory", str(path / place), "--grep", text]
+
+    def show(what: str, times: str, run: big.Run) -> None:
+        print(f"{application}, {what}: {times}; {run.memory:.0f} MiB, first line after {run.first:.1f} s", flush=True)
+
+    runs = big.in_turn(_TURNS, {"rare": search("archive", "needle"), "unpacking": bare.unpack(path / "archive")})
+    show("archive, rare text", big.cpu_compared(runs["rare"], runs["unpacking"], "unpacking"), runs["rare"][-1])
+    common = big.Run(search("archive", _APPLICATIONS[application][3]))
+    show("archive, common text", f"CPU time {common.cpu:.2f} s", common)
+    unpacking = statistics.median(run.cpu for run in runs["unpacking"])
+    print(f"{application}, first line: CPU time {big.compared([common.first_cpu], [unpacking], 'unpacking')}")
+    plain = big.Run(search("directory", "needle"))
+    show("directory, rare text", f"CPU time {plain.cpu:.2f} s", plain)
 
 
 def main() -> None:

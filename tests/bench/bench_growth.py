@@ -2,7 +2,9 @@
 
 Each input is of a kind that tempts a program to start over again and again. Ten times the size must take no more than
 about ten times the CPU time; with the square, it would be a hundred. Where the server does the work, the time on the
-clock counts instead. It exits with 1 if one of these latter cases misses its goal.
+clock counts instead.
+
+Work that is slow for each item still grows evenly. So two cases are also compared with a bare program.
 """
 
 import json
@@ -11,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 from dqshell.driver import Session
-from tests.bench import big
+from tests.bench import bare, big
 from tests.data_directory.build import Home
 
 
@@ -98,12 +100,43 @@ def dump_with_dates(address, path, count, declared="DATETIME"):
 
 # What prepares the command, and the smallest size.
 SERVER_CASES = ((references_without_an_index, 20_000), (dump_with_dates, 30))
-MOST_GROWTH = 15  # for ten times the size; the clock is noisier than CPU time
-MOST_FOR_DATES = 2  # times the time for TEXT, at 300 tables
+
+TURNS = 3
+BARE_CHECKSUMS = """
+import os, sys, zlib
+for entry in os.scandir(sys.argv[1]):
+    with open(entry, "rb") as file:
+        print(entry.name, zlib.crc32(file.read()))
+"""
+BARE_REJECTS = f"""{bare.CLIENT}
+run(EXEC_SQL, "BEGIN")
+for line in open(sys.argv[3]):
+    assert run(EXEC_SQL, "INSERT INTO big VALUES (%r, %r, %r, %r)" % tuple(line.strip().split(","))) == FAILURE
+    sys.stdout.write(line)
+assert run(EXEC_SQL, "COMMIT") == RESULT
+"""
 
 
 def show(size, make, figures):
     print(f"{size:7,} {make.__name__.replace('_', ' '):28}{figures}", flush=True)
+
+
+def expecting(code, address, words):
+    """A command that succeeds if `words` exit with this code."""
+    return ["sh", "-c", f'env "$@" 2>&1; [ $? = {code} ]', "sh", f"DQSHELL_SERVERS={address}", *words]
+
+
+def compare_with_bare(address, directory):
+    for make, count, program in (
+        (damaged_segments, 4_000, [BARE_CHECKSUMS]),
+        (rejected_records, 10_000, [BARE_REJECTS, address, big.DATABASE]),
+    ):
+        ours, theirs = [], []
+        for turn in range(TURNS):
+            path = Path(directory, f"{make.__name__}-{turn}")
+            ours.append(big.Run(expecting(1, address, make(path, count))))
+            theirs.append(big.Run([sys.executable, "-c", *program, str(path)]))
+        print(f"{make.__name__.replace('_', ' ')}: {big.cpu_compared(ours, theirs, 'bare program')}", flush=True)
 
 
 def measure_client(address, directory):
@@ -112,15 +145,14 @@ def measure_client(address, directory):
         runs = []
         for count in size, 2 * size, 10 * size:
             words = make(Path(directory, f"{make.__name__}{count}"), count)
-            check = f'env "$@" 2>&1; [ $? = {code} ]'
-            runs.append(big.Run(["sh", "-c", check, "sh", f"DQSHELL_SERVERS={address}", *words]))
+            runs.append(big.Run(expecting(code, address, words)))
         show(size, make, "".join(f"{run.cpu:7.2f} s {run.memory:3.0f} MiB" for run in runs))
         growths.append(runs[-1].cpu / runs[0].cpu)
     return growths
 
 
 def measure_with_server(address, directory):
-    """The growth of each case, and the time of the largest dump with DATETIME over that with TEXT."""
+    """The growth of each case. The largest dump with DATETIME is also compared with one that has TEXT."""
     growths = []
     largest = {}
     for make, size in SERVER_CASES:
@@ -131,17 +163,17 @@ def measure_with_server(address, directory):
         largest[make] = counts[-1], runs[-1].wall
     tables, with_dates = largest[dump_with_dates]
     with_texts = big.Run(dump_with_dates(address, Path(directory, "dump_with_texts"), tables, "TEXT")).wall
-    print(f"a dump of {tables} tables: {with_dates:.2f} s with DATETIME, {with_texts:.2f} s with TEXT")
-    return growths, with_dates / with_texts
+    print(f"a dump of {tables} tables: with DATETIME {big.compared([with_dates], [with_texts], 'with TEXT')}")
+    return growths
 
 
 def main():
     with big.big_table(1) as address, tempfile.TemporaryDirectory() as directory:
         of_client = measure_client(address, directory)
-        with_server, for_dates = measure_with_server(address, directory)
+        with_server = measure_with_server(address, directory)
+        compare_with_bare(address, directory)
     print(f"ten times the size: at most {max(*of_client, *with_server):.1f} times the time")
-    return 1 if max(with_server) > MOST_GROWTH or for_dates > MOST_FOR_DATES else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

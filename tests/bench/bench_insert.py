@@ -1,18 +1,17 @@
-"""The CPU time of one INSERT in the library, beside that of an earlier release from the repository's history.
+"""The CPU time of one INSERT in the library, beside that of a bare client and of an earlier release.
 
-Run it by `./dev bench insert [COMMIT]`. Two processes take turns on three nodes; ratios are taken pair by pair.
+Run it by `./dev bench insert [COMMIT]`. Three processes take turns on three nodes; ratios are taken pair by pair.
 """
 
 from __future__ import annotations
 
-import statistics
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
-from tests.bench import big
+from tests.bench import bare, big
 
 RELEASE = "45629e6"
 ROOT = Path(__file__).parents[2]
@@ -40,9 +39,22 @@ for turn, manner in enumerate(map(str.strip, sys.stdin)):
     print((time.process_time() - begun) / 100 * 1e6, flush=True)
 """
 
+BARE_WORKER = f"""{bare.CLIENT}
+import time
+for turn, manner in enumerate(map(str.strip, sys.stdin)):
+    begun = time.process_time()
+    if manner == "transaction":
+        run(EXEC_SQL, "BEGIN")
+    for number in range(turn * 100, turn * 100 + 100):
+        assert run(EXEC_SQL, "INSERT INTO t VALUES (%d, 'Solaris')" % number) == RESULT
+    if manner == "transaction":
+        assert run(EXEC_SQL, "COMMIT") == RESULT
+    print((time.process_time() - begun) / 100 * 1e6, flush=True)
+"""
 
-def start(tree: str | Path, address: str) -> subprocess.Popen[str]:
-    command = [sys.executable, "-c", WORKER, address]  # Python imports from the current directory first
+
+def start(tree: str | Path, address: str, worker: str = WORKER) -> subprocess.Popen[str]:
+    command = [sys.executable, "-c", worker, address, "demo"]  # Python imports from the current directory first
     return subprocess.Popen(command, cwd=tree, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
@@ -55,12 +67,13 @@ def main(release: str = RELEASE) -> None:
     archive = subprocess.check_output(["git", "archive", release, "dqshell"], cwd=ROOT)
     with Sandbox.private(3, latency_ms=200) as sandbox, tempfile.TemporaryDirectory() as tree:
         subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
-        with start(ROOT, sandbox.addresses[0]) as today, start(tree, sandbox.addresses[0]) as earlier:
+        node = sandbox.addresses[0]
+        with start(ROOT, node) as today, start(tree, node) as earlier, start(ROOT, node, BARE_WORKER) as client:
             for manner in MANNERS:
-                pairs = [(measure(today, manner), measure(earlier, manner)) for _ in range(TURNS)]
-                ours, theirs = zip(*pairs, strict=True)
-                times = f"{statistics.median(ours):4.0f} us, {release} {statistics.median(theirs):4.0f} us"
-                print(f"{manner:18} {times}, ratio {big.ratio(ours, theirs):.2f}", flush=True)
+                turns = [[measure(worker, manner) for worker in (today, earlier, client)] for _ in range(TURNS)]
+                ours, released, least = zip(*turns, strict=True)
+                print(f"{manner}: {big.compared(ours, least, 'bare client', 'us')}")
+                print(f"{manner}, beside the release: {big.compared(ours, released, release, 'us')}", flush=True)
 
 
 if __name__ == "__main__":

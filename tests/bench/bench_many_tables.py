@@ -6,7 +6,6 @@ more. SQLite reads all of sqlite_schema for each CREATE and DROP, so neither way
 
 from __future__ import annotations
 
-import os
 import sqlite3
 import sys
 import tempfile
@@ -16,6 +15,7 @@ from unittest.mock import patch
 
 from dqshell.backups import restore
 from dqshell.sandbox.local import Sandbox
+from tests.bench.big import cpu_time
 from tests.cli.program import within
 
 TABLE = """CREATE TABLE t{0}(id INTEGER PRIMARY KEY, name TEXT, note TEXT, ok BOOLEAN, at DATETIME);
@@ -30,17 +30,13 @@ def make(file: Path, tables: int, pages: int) -> None:
         made.commit()
 
 
-def cpu_time(sandbox: Sandbox) -> float:
-    fields = Path(f"/proc/{sandbox._running_node(1)[1]}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def cost(sandbox: Sandbox, file: Path, *, in_batches: bool) -> float:
-    before = cpu_time(sandbox)
+    node = sandbox.status()[0].pid
+    before = cpu_time(node)
     with patch.object(restore, "LARGEST", 0 if in_batches else sys.maxsize):
         done = within("-s", sandbox.addresses[0], "restore", "--force", "--yes", str(file), "bench")
     assert done.code == 0, done
-    return cpu_time(sandbox) - before
+    return cpu_time(node) - before
 
 
 def main(*counts: str) -> None:

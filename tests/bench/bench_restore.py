@@ -1,4 +1,4 @@
-"""The time of `restore --force` beside a release that dropped the old tables first.
+"""The time of `restore --force` beside a bare client and an earlier release, which both drop the old tables first.
 
 Run it by `./dev bench restore [SHAPE...]`. Three nodes; each file is restored over its own content, in turns.
 """
@@ -6,20 +6,27 @@ Run it by `./dev bench restore [SHAPE...]`. Three nodes; each file is restored o
 from __future__ import annotations
 
 import sqlite3
-import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from contextlib import closing
+from itertools import chain
 from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
+from dqshell.wire import messages
+from dqshell.wire.framing import HANDSHAKE
+from tests.aftermath.check import leader
 from tests.bench import big
+from tests.bench.bench_import import bare
 from tests.cli.program import ROOT, command, surroundings
 
 RELEASE = "ec9dea1"
 TURNS = 3
+PER_STATEMENT = 85  # rows of 3 columns: 255 parameters
+PER_BATCH = 100 * PER_STATEMENT
 
 
 def table(name: str, rows: int, key: int, rest: int) -> str:
@@ -45,6 +52,29 @@ def restore(tree: str, sandbox: Sandbox, file: Path) -> float:
     return time.monotonic() - begun
 
 
+def requests(file: Path) -> Iterator[bytes]:
+    """What the bare client sends: each table, its rows in batches, and then the indexes. It checks nothing."""
+
+    def request(sql: str, *params: object) -> bytes:
+        return messages.encode(messages.ExecSql(0, sql, params))
+
+    yield HANDSHAKE + messages.encode(messages.Open("bench"))
+    with closing(sqlite3.connect(file)) as source:
+        for name, definition in source.execute("SELECT name, sql FROM sqlite_master WHERE type = 'table'"):
+            yield request(f"DROP TABLE {name}")
+            yield request(definition)
+            rows = source.execute(f"SELECT * FROM {name}")
+            while batch := rows.fetchmany(PER_BATCH):
+                yield request("BEGIN")
+                for first in range(0, len(batch), PER_STATEMENT):
+                    chunk = batch[first : first + PER_STATEMENT]
+                    places = ",".join(["(?,?,?)"] * len(chunk))
+                    yield request(f"INSERT INTO {name} VALUES {places}", *chain.from_iterable(chunk))
+                yield request("COMMIT")
+        for (definition,) in source.execute("SELECT sql FROM sqlite_master WHERE type = 'index'"):
+            yield request(definition)
+
+
 def main(*shapes: str) -> None:
     with tempfile.TemporaryDirectory() as tree, tempfile.TemporaryDirectory() as files:
         archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
@@ -54,12 +84,15 @@ def main(*shapes: str) -> None:
             file = Path(files, f"{shape}.db")
             with closing(sqlite3.connect(file)) as made:
                 made.executescript(f"BEGIN; {SHAPES[shape]} COMMIT")
-            with Sandbox.private(3, latency_ms=200) as sandbox:
+            with Sandbox.private(3, latency_ms=1000) as sandbox:  # so that no large commit starts an election
                 restore(tree, sandbox, file)
-                pairs = [(restore(str(ROOT), sandbox, file), restore(tree, sandbox, file)) for _ in range(TURNS)]
-            ours, theirs = zip(*pairs, strict=True)
-            times = f"{statistics.median(ours):.1f} s, {RELEASE} {statistics.median(theirs):.1f} s"
-            print(f"{shape}, {file.stat().st_size >> 20} MiB: {times}, ratio {big.ratio(ours, theirs):.2f}", flush=True)
+                ours, released, least = [], [], []
+                for _ in range(TURNS):
+                    ours.append(restore(str(ROOT), sandbox, file))
+                    released.append(restore(tree, sandbox, file))
+                    least.append(bare(leader(sandbox).address, requests(file)))
+            print(f"{shape}: {file.stat().st_size >> 20} MiB in {big.compared(ours, least, 'bare client')}")
+            print(f"{shape}, beside the release: {big.compared(ours, released, RELEASE)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,15 +1,20 @@
-"""What a keypress costs at the end, and in the middle, of a statement of 500 lines. From the key
-to the screen, in milliseconds: median and worst."""
+"""What a keypress costs at the end, and in the middle, of a statement of 500 lines. From the key to the screen.
+
+The baseline is a bare prompt of prompt-toolkit with the same text, without colours or completion.
+"""
 
 from __future__ import annotations
 
-import sys
+import os
+import statistics
 import tempfile
 import threading
 import time
+from functools import partial
 from io import BytesIO, StringIO
 from typing import TYPE_CHECKING
 
+from prompt_toolkit import PromptSession
 from prompt_toolkit.data_structures import Size
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output.vt100 import Vt100_Output
@@ -22,6 +27,7 @@ from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
+from tests.bench import big
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -29,7 +35,6 @@ if TYPE_CHECKING:
 LINES, KEYS = 500, 140
 STATEMENT = "SELECT\n" + ",\n".join(f"  t.column_{number} + 'text {number}' -- comment" for number in range(LINES - 2))
 UP = "\x1b[A"
-LIMIT = 30.0
 
 
 def places() -> Iterator[tuple[str, str, str]]:
@@ -38,47 +43,52 @@ def places() -> Iterator[tuple[str, str, str]]:
     yield f"in the middle of {LINES} lines", STATEMENT + "\n", UP * (LINES // 2)
 
 
-def measure(begun_with: str, moves: str) -> list[float]:
-    """Seconds from each key to the screen that shows it, in order of size."""
+def measure(begun_with: str, moves: str, *, bare: bool = False) -> tuple[list[float], list[float]]:
+    """Milliseconds from each key to the screen that shows it: by the clock, and of CPU time."""
     environment = Environment(BytesIO(), StringIO(), StringIO(), {})
     session = Session([NOBODY], "db")
     times: list[float] = []
+    cpu: list[float] = []
     with create_pipe_input() as pipe:
         output = Vt100_Output(StringIO(), lambda: Size(rows=40, columns=100), term="xterm", enable_cpr=False)
-        interpreter = Interpreter(session, PromptConsole(environment, Settings()))
-        prompt = Prompt(Background(interpreter), pipe, output)
+        if bare:
+            editor = PromptSession(multiline=True, input=pipe, output=output)
+            read = partial(editor.prompt, default=begun_with)
+        else:
+            interpreter = Interpreter(session, PromptConsole(environment, Settings()))
+            editor = Prompt(Background(interpreter), pipe, output)._editor
+            read = partial(editor.read, begun_with)
         drawn = threading.Event()
-        prompt._editor.app.after_render += lambda app: drawn.set()
+        editor.app.after_render += lambda app: drawn.set()
 
         def type_keys() -> None:
             pipe.send_text(moves)
             for key in "select column_" * (KEYS // 14):
                 time.sleep(0.02)
                 drawn.clear()
-                begun = time.perf_counter()
+                begun, used = time.perf_counter(), time.process_time()
                 pipe.send_text(key)
                 drawn.wait()
-                times.append(time.perf_counter() - begun)
+                times.append((time.perf_counter() - begun) * 1000)
+                cpu.append((time.process_time() - used) * 1000)
             pipe.send_text("\x03")
 
         typist = threading.Thread(target=type_keys)
         typist.start()
         try:
-            prompt._editor.read(begun_with)
+            read()
         except KeyboardInterrupt:
             typist.join()
-    return sorted(times)
+    return times, cpu
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as state:
-        import os
-
         os.environ["XDG_STATE_HOME"] = state
-        worst = 0.0
         for what, text, moves in places():
-            times = [seconds * 1000 for seconds in measure(text, moves)]
-            median = times[len(times) // 2]
-            print(f"{what:28} {median:8.2f} {times[-1]:8.2f}")
-            worst = max(worst, median)
-    sys.exit(worst > LIMIT)
+            times, ours = measure(text, moves)
+            _, theirs = measure(text, moves, bare=True)
+            print(
+                f"{what:28} median {statistics.median(times):.1f} ms, at most {max(times):.1f} ms; "
+                f"CPU time {big.compared(ours, theirs, 'bare prompt', 'ms')}"
+            )

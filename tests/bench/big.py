@@ -47,40 +47,44 @@ def big_table(rows: int) -> Iterator[str]:
 class Run:
     """What one run of a program took: seconds by the clock and of CPU, and MiB of memory at most.
 
-    `first` has the seconds until its output began.
+    `first` has the seconds until its output began, and `first_cpu` the CPU time until then.
     """
 
-    __slots__ = ("cpu", "first", "memory", "size", "wall")
+    __slots__ = ("cpu", "first", "first_cpu", "memory", "size", "wall")
 
-    def __init__(self, command: Sequence[str], stdin: Path | None = None) -> None:
-        """Run it, with its output into a pipe that is read as fast as can be."""
+    def __init__(self, command: Sequence[str], stdin: Path | None = None, nodes: Sequence[int] = ()) -> None:
+        """Run it, with its output into a pipe that is read as fast as can be.
+
+        `nodes` has the ids of processes that work for it. Their CPU time is added to its own.
+        """
+        before = cpu_time(*nodes)
         begun = time.perf_counter()
         with open(stdin or os.devnull, "rb") as source:
             process = subprocess.Popen(command, stdin=source, stdout=subprocess.PIPE, bufsize=0)
         assert process.stdout is not None
         buffer = bytearray(1 << 20)
-        self.size, self.first = 0, 0.0
+        self.size, self.first, self.first_cpu = 0, 0.0, 0.0
         while count := process.stdout.readinto(buffer):  # type: ignore[attr-defined]
             self.size += count
-            self.first = self.first or time.perf_counter() - begun
+            if not self.first:
+                self.first = time.perf_counter() - begun
+                self.first_cpu = cpu_time(process.pid, *nodes) - before
         process.stdout.close()
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
         self.wall = time.perf_counter() - begun
-        self.cpu = usage.ru_utime + usage.ru_stime
+        self.cpu = usage.ru_utime + usage.ru_stime + cpu_time(*nodes) - before
         self.memory = usage.ru_maxrss / 1024
         assert process.returncode == 0, command
 
 
-def first_line_after(command: Sequence[str]) -> float:
-    """The seconds by the clock until a program has written its first line into a pipe."""
-    begun = time.perf_counter()
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
-        assert process.stdout
-        assert process.stdout.readline()
-        seconds = time.perf_counter() - begun
-        process.kill()
-    return seconds
+def cpu_time(*pids: int) -> float:
+    """The seconds of CPU time that these processes have taken so far."""
+    ticks = 0
+    for pid in pids:
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        ticks += int(fields[11]) + int(fields[12])
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def go_shell(address: str, *arguments: str) -> list[str]:
@@ -104,3 +108,13 @@ def in_turn(runs: int, commands: dict[str, list[str]], stdin: Path | None = None
 def ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
     """The median of the ratios, pair by pair."""
     return statistics.median(a / b for a, b in zip(ours, theirs, strict=True))
+
+
+def compared(ours: Sequence[float], theirs: Sequence[float], baseline: str, unit: str = "s") -> str:
+    """The medians of both sides and their ratio, as check.py reads it."""
+    mine, bare = statistics.median(ours), statistics.median(theirs)
+    return f"{mine:.2f} {unit}, {baseline} {bare:.2f} {unit}, ratio {ratio(ours, theirs):.2f}"
+
+
+def cpu_compared(ours: Sequence[Run], theirs: Sequence[Run], baseline: str) -> str:
+    return "CPU time " + compared([run.cpu for run in ours], [run.cpu for run in theirs], baseline)

@@ -1,7 +1,7 @@
 """Run the benchmarks that have a goal, and end with 1 if one is missed. Run it by `./dev bench --check [NAME...]`.
 
-It needs a quiet machine, and 60 to 90 minutes. Counts hold anywhere. Times hold for a machine like that of
-docs/reference/performance.md, and the ratio for a backup needs a processor with instructions for SHA-256.
+It needs a quiet machine, and 80 to 110 minutes. No limit is in seconds. Each is a count, an amount of memory, or a
+ratio to a baseline that the same run measures. The limits hold for the default sizes.
 """
 
 from __future__ import annotations
@@ -11,66 +11,103 @@ import subprocess
 import sys
 from pathlib import Path
 
-# Some ceilings are the figures that the program reaches today. These factors keep them from failing by chance.
 NOISE = 1.2  # ratios differ this much from run to run
-SLOWER = 1.5  # times also depend on how Python was built
+
+_INSERTS = ("autocommit", "transaction", "session")
+_RESTORES = ("wide", "narrow", "many", "index")
 
 # For each benchmark: what a line of its output begins with, the text before the figure, and the least or the most.
+# The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
+# for noise. It shows when the program gets slower, but does not claim that it is fast.
 GOALS = {
+    # A bare client, and the start of Python. Both are ceilings, which mostly limit what is imported.
     "start": [("dqshell ", "ratio", "<=", 3.3 * NOISE)],
-    "tab": [("the slowest", "takes", "<=", 7 * NOISE)],  # times the start of Python
-    "small_statements": [("CPU time: ", "", "<=", 1.35)],  # times that of a bare client
-    "insert": [(manner, "ratio", "<=", 1) for manner in ("autocommit", "transaction", "session")],
+    "tab": [("the slowest", "takes", "<=", 7 * NOISE)],
+    # A bare prompt. Loading prompt-toolkit must remain most of the wait.
+    "first_prompt": [("the first prompt", "ratio", "<=", 1.5)],
+    # A bare prompt. This is a ceiling for what colours and completion add.
+    "typing": [(place, "ratio", "<=", 3.5) for place in ("at the end of one", "at the end of 500", "in the middle")],
+    # One look at each name. No key may cost more than a search through the whole schema.
+    "completion": [("the slowest", "ratio", "<=", 1)],
+    # A bare client. Sending ahead must pay for most of the parsing and formatting.
+    "small_statements": [("CPU time: ", "", "<=", 1.35)],
+    "insert": [
+        # A bare client. This is a ceiling for the guards and the tracking of outcomes.
+        *[(f"{manner}:", "ratio", "<=", 6) for manner in _INSERTS],
+        # An upgrade must not slow a program down.
+        *[(f"{manner}, beside the release", "ratio", "<=", 1) for manner in _INSERTS],
+    ],
+    # A bare client that sends each INSERT alone. The limit fails if they no longer travel together.
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
+    # A client that only receives the rows. Formatting must keep up with the node.
     "csv": [("dqshell / drain only", "", "<=", 1.2)],
+    # Python's sqlite3 and csv. A script of one's own must not be faster.
     "export": [(f"{table},", "ratio", "<=", 1) for table in ("big", "short")],
     "round_trips": [
+        # These counts are derived from times, so they have half a round trip for noise.
         ("SELECT  ", "", "<=", 5.5),
         ("INSERT  ", "", "<=", 4.5),
         ("SELECT, TLS", "", "<=", 6.5),
         ("INSERT, TLS", "", "<=", 5.5),
         *[(f"{drain}, connections", "", "<=", 13) for drain in ("drain", "drain, TLS")],
+        # An earlier release, because a drain consists mostly of checks that no bare client makes.
         *[(f"{drain}, at 20 ms", "ratio", "<=", 1) for drain in ("drain", "drain, TLS")],
     ],
+    # Percent of the speed of a session that only moves the rows. The connection must remain a thin layer.
     "pandas": [
-        ("write  to_sql, connection", "s", ">=", 80),  # percent of a session's speed
+        ("write  to_sql, connection", "s", ">=", 80),
         ("write  to_sql, SQLAlchemy", "s", ">=", 40),  # most of the time is SQLAlchemy's own
         ("read   read_sql, connection", "s", ">=", 80),
     ],
-    "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
-    # In seconds. A row whose pages are in nearly all files of an archive has to wait for xz.
+    # Packing the same bytes. This is a ceiling for checking and outlining each entry.
+    "archive": [("500 small writes a second", "ratio", "<=", 2.5)],
+    # Unpacking the whole log. For a rare row, files must be skipped. For the others, xz must remain most of the time.
     "archived_history": [
-        ("--table rare", "1:", "<=", 5),
-        ("--table small", "3:", "<=", 10),
-        ("--table large", "17:", "<=", 10),
+        ("--table rare", "ratio", "<=", 0.85),
+        ("--table small", "ratio", "<=", 1.75),
+        ("--table large", "ratio", "<=", 1.75),
     ],
     "grep": [
-        ("LXD, archive, rare", "text:", "<=", 15 * SLOWER),  # seconds
-        ("LXD, archive, common", "first line after", "<=", 2),
-        ("small rows, archive, rare", "text:", "<=", 16 * SLOWER),
+        # Unpacking the whole log. These ceilings are high, because Python follows the pages of each transaction.
+        ("LXD, archive, rare", "ratio", "<=", 15),
+        ("small rows, archive, rare", "ratio", "<=", 24),
+        ("LXD, first line", "ratio", "<=", 1),  # the output must begin before the whole log could be read
     ],
     "kube": [
-        *[("ten times the rows", "take", "<=", 10)] * 2,
-        ("top of backlog: the tables", "after", "<=", 3),  # seconds
-        ("top of backlog: the verdict", "after", "<=", 5),
-        ("top of objects: the tables", "after", "<=", 3.3 * SLOWER),
-        ("top of objects: the verdict", "after", "<=", 9 * SLOWER),
-        ("restore of", "took", "<=", 100),  # milliseconds
+        *[("ten times the rows", "take", "<=", 10)] * 2,  # no worse than linear
+        # A client that only receives the totals and the values. These are ceilings for ranking and decoding them.
+        ("top of backlog, the tables", "ratio", "<=", 4.5),
+        ("top of backlog, the verdict", "ratio", "<=", 3.5),
+        ("top of objects, the tables", "ratio", "<=", 4.5),
+        ("top of objects, the verdict", "ratio", "<=", 3.5),
+        # A bare client's longest INSERT. Ours also tests each key, and the longest of many writes varies much.
+        ("restore of", "ratio", "<=", 2.5),
     ],
     "footprint": [
         *[("failed writes", ":", "<=", 0), ("memory kept", ":", "<=", 2)] * 4,
-        # go-dqlite's pause is that of one DUMP request. Our longest is that, too.
-        *[("250 MB: longest pause", "ratio", "<=", 1.15), ("250 MB: time of backup", "ratio", "<=", 1.5)] * 2,
+        # A bare backup. No command may stall the node for longer than one DUMP does; the rest is for noise.
+        *[("250 MB: longest pause", "ratio", "<=", 1.15)] * 2,
+        # It includes SQLite's check and the checksum, so ours may add little more than its start.
+        *[("250 MB: time of backup", "ratio", "<=", 1.3)] * 2,
     ],
-    "restore": [(f"{shape},", "ratio", "<=", 1.5) for shape in ("wide", "narrow", "many", "index")],
+    "restore": [
+        # A bare client. Checking the file and swapping the tables may take as long again as loading them.
+        *[(f"{shape}:", "ratio", "<=", 2) for shape in _RESTORES],
+        # Keeping the old tables until the end may add half.
+        *[(f"{shape}, beside the release", "ratio", "<=", 1.5) for shape in _RESTORES],
+    ],
+    # One transaction. This is a ceiling for what batches and the swap cost the node.
     "many_tables": [(f"{count} tables", "ratio", "<=", 3) for count in (300, 3000)],
     "growth": [
-        ("ten times the size", "at most", "<=", 15),
-        ("  4,000 damaged segments", "", "<=", 2),  # seconds; work that is slow for each item still grows evenly
-        (" 10,000 rejected records", "", "<=", 10),
+        ("ten times the size", "at most", "<=", 15),  # linear growth gives 10, and quadratic growth 100
+        ("a dump of", "ratio", "<=", 2),  # the same dump with TEXT; watching dates may cost as much again
+        ("damaged segments", "ratio", "<=", 8),  # the checksum of each file; a ceiling
+        ("rejected records", "ratio", "<=", 20),  # one bare INSERT each; a ceiling for our three requests
     ],
-    "failover": [("in the median", "", "<=", 100)],  # milliseconds
-    "drain": [("in the worst median", "", "<=", 100), ("elections beyond", "allowed:", "<=", 0)],  # milliseconds
+    # The election. It takes about half a second here, so a fifth allows for two rounds of the search for the leader.
+    "failover": [("from the kill", "ratio", "<=", 1.2)],
+    # Bare transfers. We also hold the write lock and restart nodes, but no write may have to wait for a timeout.
+    "drain": [("the worst median", "ratio", "<=", 5), ("elections beyond", "allowed:", "<=", 0)],
 }
 
 
