@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 import threading
 import time
 from contextlib import closing
@@ -15,6 +17,7 @@ from dqshell.driver.sessions import idle_timeout
 from dqshell.errors import BusySnapshot, ProgrammingError, TransactionLost
 from tests.aftermath.check import write_pages
 from tests.facts import Facts
+from tests.limits import LIMIT
 
 from .nodes import Notices, wait_until
 
@@ -180,11 +183,65 @@ def test_a_program_that_forgets_its_transaction_after_a_typo_ends_no_node(
         session.run("SELECT count(*) FROM t")
         with pytest.raises(ProgrammingError):
             session.run("SELEC 1")
-        wait_until(is_watching, "other writers are not watched")
-        for _ in range(28):  # 7,000 pages
+        wait_until(lambda: getattr(session.keeper.idle._others, "_last_look", None), "other writers are not watched")
+        for _ in range(31):  # 7,600 pages
             other.run(write)
             time.sleep(0.1 * is_watching())
         wait_until(lambda: not session.keeper.idle.holds_snapshot, "it keeps its snapshot")
         write_pages(cluster, "d")
         with pytest.raises(TransactionLost, match="others"):
             session.run("SELECT count(*) FROM t")
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_job_keeps_its_reader_while_it_writes_24_megabytes(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(1)
+    with Session(cluster.addresses, "d", create=True) as writer, Session(cluster.addresses, "d") as reader:
+        writer.run("CREATE TABLE t (b)")
+        reader.run("BEGIN")
+        for _ in range(3):
+            reader.run("SELECT count(*) FROM t")
+            time.sleep(0.4)
+            writer.run("INSERT INTO t VALUES (zeroblob(8e6))")
+        time.sleep(0.4)
+        assert reader.run("SELECT count(*) FROM t").fetchall() == [(0,)]
+
+
+_MANY_READERS = """
+import os, sys, threading, time
+from dqshell.driver import connect
+from dqshell.driver.sessions import idle_timeout
+
+def readers(database):
+    connections = [connect(sys.argv[1], database) for _ in range(5)]
+    for connection in connections:
+        connection.execute("SELECT * FROM t").fetchall()
+    while not all(one.session.keeper.idle._others for one in connections):
+        time.sleep(0.02)
+    print(sum("_keep_looking" in thread.name for thread in threading.enumerate()), flush=True)
+    return connections
+
+first, second = readers("a"), readers("b")
+if not os.fork():
+    readers("a")
+    os._exit(0)
+os.wait()
+first.pop(0).close()
+idle_timeout.USUAL_LIMIT = 0
+writer = connect(sys.argv[1], "a", autocommit=True)
+while any(one.session.keeper.idle.holds_snapshot for one in first):
+    writer.execute("UPDATE t SET n = n + 1")
+    time.sleep(0.05)
+print(all(one.session.keeper.idle.holds_snapshot for one in second))
+"""
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_each_process_has_one_watch_for_each_database(fresh_cluster: ClusterFactory) -> None:
+    [node] = fresh_cluster(1).addresses
+    for name in "ab":
+        with Session([node], name, create=True) as session:
+            session.run("CREATE TABLE t AS SELECT 2 AS n")
+            session.run("CREATE TABLE ballast AS SELECT zeroblob(2e6)")
+    printed = subprocess.check_output([sys.executable, "-c", _MANY_READERS, node], text=True, timeout=LIMIT)
+    assert printed.split() == ["1", "2", "1", "True"]

@@ -100,7 +100,7 @@ class IdleTransaction:
             self._others = None
         elif (self._others is None or self._watched != began) and monotonic() - began >= _SHORT:
             others = OtherWriters()
-            others.watch(link.network, node, link.database)
+            others.watch(link, node)
             self._others, self._watched = others, began
 
     def _danger(self) -> str:

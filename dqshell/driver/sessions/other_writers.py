@@ -2,19 +2,25 @@
 
 The node crashes once they have written about 8,200 pages (releases.DIES_OF_READERS). No request shows that number. A
 second connection sees only how the size of the database changes, and whether anybody has committed since its last look.
+All sessions of a process share that connection, but each transaction counts for itself.
 """
 
 from __future__ import annotations
 
+import os
 from collections import deque
 from contextlib import suppress
+from threading import Lock
 from time import monotonic, sleep
-from weakref import ref
+from typing import NamedTuple
+from weakref import WeakSet
 
 from ...errors import Busy, Error
 from ...system.log import Logger
 from ...system.threads import start_thread
+from ..node.connection import Connection
 from ..node.limits import SILENCE
+from ..routing.link import Link
 from ..routing.network import Network
 
 _log = Logger(__name__)
@@ -23,18 +29,31 @@ _LOOK = """SELECT data_version, page_count - freelist_count
     FROM pragma_data_version, pragma_page_count, pragma_freelist_count"""
 _PAUSE = 0.05  # seconds between two looks; a quick writer needs ten of them to end the node
 
-_MUCH = 4000  # pages of growth; half of what ends the node
+_MUCH = 7000  # pages of growth; the WAL may have had 1,000 before
+_HALF = 4000  # pages; half of what ends the node
 _STEADY = 50  # looks that have found a commit
 # An UPDATE can write the whole database without changing its size. So a few commits in a short time count as steady
 # writing, too, if the database is large enough for them to have written this many pages.
 _BURST_LOOKS, _BURST_SECONDS, _BURST_PAGES = 3, 10.0, 2500
+# So does a slower series, once it may have written _HALF. A pause of this many seconds ends a series, so that a program
+# can wait beside one that writes every 10 s.
+_RARE = 9.5
+
+
+class _Place(NamedTuple):
+    """A database on a node. Behind tunnels, the nodes of different clusters may have the same address."""
+
+    node: str
+    database: str
+    member_ids: frozenset[int]
+    tunnels: str
 
 
 class OtherWriters:
     """What was seen of other writers.
 
     write_much      the database has grown by so much that the node is certainly in danger
-    write_steadily  they commit so often that it may be
+    write_steadily  they commit so often, or have added so much, that it may be
     wrote_after     a time after which one of them has certainly committed
     is_blind        the second connection has failed, so nothing more will be seen
     """
@@ -44,12 +63,14 @@ class OtherWriters:
         self.wrote_after = 0.0
         self._last_look: tuple[float, int, int] | None = None
         self._growth = 0
+        self._series = 0  # looks that have found a commit since the last pause of _RARE
         self._commits: deque[float] = deque(maxlen=_STEADY)  # when they were seen
 
-    def watch(self, network: Network, node: str, database: str) -> None:
+    def watch(self, link: Link, node: str) -> None:
         """Look from a thread, for as long as anybody keeps this object."""
+        ids = frozenset(member.id for member in link.members)
         try:
-            start_thread(_keep_looking, (ref(self), network, node, database))
+            _watches.add(self, _Place(node, link.database, ids, repr(link.network.via.routes)), link.network)
         except Error:
             self.is_blind = True
 
@@ -62,24 +83,61 @@ class OtherWriters:
         self.wrote_after = then
         self._growth += max(pages - old_pages, 0)
         self.write_much = self._growth >= _MUCH
+        if self._commits and now - self._commits[-1] >= _RARE:
+            self._series = 0
+        self._series += 1
         self._commits.append(now)
         recent = sum(now - seen <= _BURST_SECONDS for seen in self._commits)
-        if len(self._commits) == _STEADY or (recent >= _BURST_LOOKS and recent * pages >= _BURST_PAGES):
+        is_burst = recent >= _BURST_LOOKS and recent * pages >= _BURST_PAGES
+        is_series = self._series >= _BURST_LOOKS and self._series * pages >= _HALF
+        if len(self._commits) == _STEADY or self._growth >= _HALF or is_burst or is_series:
             self.write_steadily = True
 
 
-def _keep_looking(wanted: ref[OtherWriters], network: Network, node: str, database: str) -> None:
-    try:
-        with network.connect(node, SILENCE) as connection:  # 1.18.2 answers nobody while it runs a statement
-            connection.open(database)
-            while writers := wanted():
-                with suppress(Busy):
-                    now = monotonic()
-                    [(version, pages)] = connection.query(_LOOK).fetchall()
-                    writers.see(now, int(str(version)), int(str(pages)))
-                del writers
-                sleep(_PAUSE)
-    except Error as error:
-        _log.info("the other writers on %s cannot be watched: %s", node, error.for_log)
-        if writers := wanted():
-            writers.is_blind = True
+class _Watches:
+    """The threads that look, one for each database. Each ends when nobody keeps one of its OtherWriters any more."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._lock = Lock()
+        self._served: dict[_Place, WeakSet[OtherWriters]] = {}
+
+    def add(self, writers: OtherWriters, place: _Place, network: Network) -> None:
+        """Raises OperationalError if no thread is left."""
+        with self._lock:
+            if place not in self._served:
+                start_thread(self._keep_looking, (place, network))
+                self._served[place] = WeakSet()
+            self._served[place].add(writers)
+
+    def _keep_looking(self, place: _Place, network: Network) -> None:
+        try:
+            with network.connect(place.node, SILENCE) as connection:  # 1.18.2 answers nobody while it runs a statement
+                connection.open(place.database)
+                while self._look(place, connection):
+                    sleep(_PAUSE)
+        except Error as error:
+            _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
+            with self._lock:
+                for writers in self._served.pop(place):
+                    writers.is_blind = True
+
+    def _look(self, place: _Place, connection: Connection) -> bool:
+        """Returns whether anybody has wanted it."""
+        with self._lock:
+            served = list(self._served[place])
+            if not served:
+                del self._served[place]
+                return False
+        with suppress(Busy):
+            now = monotonic()
+            [(version, pages)] = connection.query(_LOOK).fetchall()
+            for writers in served:
+                writers.see(now, int(str(version)), int(str(pages)))
+        return True
+
+
+_watches = _Watches()
+os.register_at_fork(after_in_child=_watches.reset)

@@ -81,9 +81,33 @@ def test_a_burst_in_a_large_database_is_only_a_guess_and_so_waits_for_the_usual_
     assert (idler.lasts(3, commits_every=1), idler.lasts(25), idler.lasts(1)) == (True, True, False)
 
 
+@pytest.mark.parametrize(
+    ("pages", "pause", "commits"), [(2500, 6, 3), (2500, 9, 3), (100_000, 6, 3), (1000, 6, 4), (999, 6, 5)]
+)
+def test_a_slow_series_of_commits_ends_a_forgotten_reader(idler, pages, pause, commits):
+    idler.pages = pages
+    idler.begin()
+    assert idler.lasts(35)
+    assert idler.lasts((commits - 1) * pause, commits_every=pause)
+    assert not idler.lasts(1, commits_every=1)
+
+
+def test_a_commit_every_ten_seconds_is_no_series(idler):
+    idler.pages = 100_000
+    idler.begin()
+    assert idler.lasts(400, commits_every=10)
+
+
+@pytest.mark.parametrize("growth", [3999, 4000, 6999])
+def test_growth_that_the_node_survives_waits_for_the_usual_limit(idler, growth):
+    idler.begin()
+    assert idler.lasts(28, commits_every=100, growth=growth)
+    assert idler.lasts(1) == (growth < 4000)
+
+
 def test_growth_ends_it_at_once_and_counts_across_statements(idler):
     idler.begin()
-    assert idler.lasts(1, commits_every=1, growth=3999)
+    assert idler.lasts(1, commits_every=1, growth=6999)
     idler.session.run(SELECT)
     assert not idler.lasts(1, commits_every=1, growth=1)
 
@@ -245,7 +269,7 @@ def test_the_second_connection_is_given_up_with_the_danger(idler, sql):
 def test_a_transaction_that_has_begun_again_is_watched_again(idler):
     idler.begin()
     for _ in range(2):
-        assert not idler.lasts(2, commits_every=1, growth=4000)
+        assert not idler.lasts(2, commits_every=1, growth=7000)
         idler.session.run(SELECT)
         idler.session.keeper.idle.act()
 
@@ -262,12 +286,17 @@ def test_a_danger_that_was_seen_does_not_outlast_a_change(idler, change):
         session.run(SELECT)
     idler.sim.clock.sleep(1)
     session.keeper.idle.act()
-    assert (idler.sim.count("ROLLBACK"), idler.lasts(2, commits_every=1, growth=4000)) == (0, change == "setting")
+    assert (idler.sim.count("ROLLBACK"), idler.lasts(2, commits_every=1, growth=7000)) == (0, change == "setting")
 
 
 @pytest.mark.parametrize(
     ("sizes", "much", "steadily"),
-    [([1, 4000, 1], False, False), ([1, 4000, 1, 2], True, False), ([499] * 6, False, False), ([500] * 6, False, True)],
+    [
+        ([1, 4000, 1], False, False),
+        ([1, 4000, 1, 3002], True, True),
+        ([499] * 6, False, False),
+        ([500] * 6, False, True),
+    ],
 )
 def test_what_counts_as_much_and_as_steady(sizes, much, steadily):
     others = OtherWriters()

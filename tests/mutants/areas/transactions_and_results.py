@@ -12,7 +12,7 @@ AREAS = {
             "dqshell/driver/sessions/transaction.py": "*",
             "dqshell/driver/sessions/atomic.py": "*",
             "dqshell/driver/sessions/idle_timeout.py": "*",
-            "dqshell/driver/sessions/other_writers.py": "* -*.watch -_keep_looking",
+            "dqshell/driver/sessions/other_writers.py": "* -*.watch -_Watches.*",
             "dqshell/driver/sessions/large_commits.py": "*",
         },
         tests=[
