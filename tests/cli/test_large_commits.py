@@ -261,3 +261,35 @@ def test_large_statements_fail_as_small_ones_do(cluster: Sandbox, database: str)
         ]
         with Connection.connect(session.node) as connection:
             assert connection.describe().weight == 0
+
+
+@pytest.mark.parametrize("exactly_once", [False, True])
+def test_only_the_transaction_itself_makes_its_commit_large(
+    cluster: Sandbox, database: str, caplog: pytest.LogCaptureFixture, exactly_once: bool
+) -> None:
+    insert = "INSERT INTO t VALUES (zeroblob(?))"
+    scripts = [
+        [insert],
+        [f"{insert} RETURNING 1"],
+        ["BEGIN IMMEDIATE", insert, "COMMIT"],
+        ["BEGIN", "SELECT count(*) FROM t", insert, "COMMIT"],
+        ["SAVEPOINT a", insert, "RELEASE a"],
+    ]
+    caplog.set_level("DEBUG", large_commits.__name__)
+    with (
+        Session(cluster.addresses, database, create=True) as other,
+        Session(cluster.addresses, database, exactly_once=exactly_once) as session,
+    ):
+        other.run("CREATE TABLE t (b)")
+        session.connect()
+        for script in scripts:
+            # The second change of the other session would hide ours from a size that is out of date.
+            for change, size in ("INSERT INTO t VALUES (zeroblob(500000))", 1), ("DELETE FROM t", 500_000):
+                other.run(change)
+                [(before,)] = other.run("SELECT count(*) FROM t").fetchall()
+                caplog.clear()
+                for sql in script:
+                    session.run(sql, [size] * sql.count("?"))
+                assert ("may be large" in caplog.text) == (size > 1), script
+                assert other.run("SELECT count(*) - 1 FROM t").fetchall() == [(before,)]
+            session.run("DELETE FROM t")

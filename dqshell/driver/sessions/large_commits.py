@@ -6,12 +6,16 @@ a commit of N pages the chance is N in 1,000. Nothing is said about small ones.
 The size must be known beforehand, because a node that has lost the leadership answers no query. So a check goes in the
 same request as each COMMIT. It lets a small commit through. It stops a large one, whose COMMIT is then sent by itself.
 
+That check compares with the size at the beginning of the transaction. Asking for it would cost a round trip each time.
+So the request that begins a transaction has a check, too, which stops it only if the size that we know is out of date.
+
 A reader on a second connection would prevent the flaw. But it also prevents the checkpoint, and the readers of several
 clients together make the node crash (DIES_OF_READERS).
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -56,6 +60,11 @@ REWRITING = ("ALTER", "REINDEX")  # these may write pages anew, and change neith
 _IN_USE = "page_count - freelist_count"
 _COUNTS = "FROM pragma_page_count, pragma_freelist_count"
 _MEASURE = f"SELECT total_changes(), {_IN_USE} {_COUNTS}"
+# A row would not tell which of two checks has stopped a request, and so whether the statement between them has run. So
+# the first one fails instead. It names a schema that does not exist, and the error quotes that name, with both numbers.
+_FAIL = f"SELECT 1 FROM pragma_table_info('t', printf('dqshell_measured_%d_%d', total_changes(), {_IN_USE}))"
+_FAILED = r"unknown database '?dqshell_measured_(\d+)_(\d+)'?"
+_TOLERATED_ROWS, _TOLERATED_PAGES = ROWS // 4, PAGES // 4
 _STEP = 1.0  # seconds for each step with a node that may have failed
 
 
@@ -83,7 +92,7 @@ class LargeCommits:
         self._damaged = ""  # a node that may have kept a commit of ours which the cluster does not have
         self._link = link
         self._is_off = is_off
-        # What the check compares with. The size is that of the last look, so others' work can make a commit look large.
+        # What the check compares with.
         self._rows_before = self._bytes_before = self._pages_before = 0
         self._was_measured = False  # whether `_rows_before` includes the present transaction
         self._unanswered: tuple[str, Error] | None = None  # the node and the error of a commit that is not settled
@@ -125,6 +134,33 @@ class LargeCommits:
         self._bytes_before = connection.bytes_sent
         self.rows = 0
         self.rewrites = self._was_measured = False
+
+    def begin(self, connection: Connection, before: str, send: Callable[[str], _T]) -> _T:
+        """Send the first statement of a transaction, so that earlier work, also that of others, does not count for it.
+
+        `send` gets the SQL that goes before the statement. Both `before` and the statement run only once.
+        """
+        if not self.are_dangerous:
+            return send(before)
+        has_more_rows = f"total_changes() >= {self._rows_before + _TOLERATED_ROWS}"
+        has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {_TOLERATED_PAGES}"
+        self._bytes_before = connection.bytes_sent
+        try:
+            return send(f"{before}SELECT ({_FAIL}) {_COUNTS} WHERE {has_more_rows} OR {has_other_size}; ")
+        except ProgrammingError as error:
+            measured = re.fullmatch(_FAILED, error.reason)
+            if measured is None:
+                raise
+        self._rows_before, self._pages_before = map(int, measured.groups())
+        self._bytes_before = connection.bytes_sent
+        return send("")
+
+    def begin_for_query(self, connection: Connection) -> None:
+        """The same before a write that returns rows, whose request can hold no other SQL. Raises DatabaseError."""
+        if self.are_dangerous:
+            with Unsent(connection):
+                self._measure(connection)
+            self.finish(connection)
 
     # The commit.
 

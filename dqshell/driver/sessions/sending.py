@@ -18,7 +18,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import Busy, ConnectionLost, NotSupportedError, ProgrammingError, RowsExpected, RowsYielded
-from ...sqltext.statement import COMMIT, Statement
+from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system.interrupts import MOMENT
 from ...system.log import Logger
@@ -46,6 +46,7 @@ _log = Logger(__name__)
 
 
 _CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
+_OPENERS = (BEGIN, SAVEPOINT)
 
 # The answer of servers from 1.18.2 on to a query that could not begin, as RETURNING and EXPLAIN of a write cannot while
 # another one writes (gateway.c, handle_query_sql_done_cb). We never send a second statement that it could mean.
@@ -281,6 +282,9 @@ class Sender:
         is_confirmed = statement.reads and state.confirm_leader(self.begun)
         # An interrupt waits a moment for the answer to a commit, so that its outcome is usually known.
         limit = ReplyTimeout(state.link, moment=MOMENT if self._would_commit else 0.0)
+        if statement.returning and not state.transaction.is_open:
+            state.transaction.sent(statement, is_wrapped=True)  # we have the write lock already
+            state.commits.begin_for_query(connection)
         self._enter(phase, connection)
         is_wrapped = statement.returning or (self.once is not None and statement.writes and not before)
         state.transaction.sent(statement, is_wrapped)
@@ -292,7 +296,12 @@ class Sender:
         if statement.yields_rows:
             result = self._query(connection, params, limit, is_confirmed)
         else:
-            answer = self._execute(connection, params, limit, before, then_commit)
+            execute = partial(self._execute, connection, params, limit, then_commit=then_commit)
+            is_first = not state.transaction.is_open and (before or then_commit or statement.control in _OPENERS)
+            if is_first and not statement.deletes_database:
+                answer = state.commits.begin(connection, before, execute)
+            else:
+                answer = execute(before)
             result = self._note_success(connection, answer)
         if statement.is_local and statement.pragma is not None:
             state.link.keep(statement, statement.pragma[0], state.transaction.is_open)

@@ -289,3 +289,28 @@ def test_a_node_whose_commit_the_cluster_lacks_gets_no_write_when_it_leads_again
     session.run(LARGE_INSERT)
     sim.leader = N1
     assert (type(failure(session, "DELETE FROM t")), len(sim.rows)) == (errors.Refused, 700)
+
+
+@pytest.mark.parametrize("last", [INSERT, "CREATE TABLE u (a)"])
+def test_what_others_have_written_marks_no_node(sim, last):
+    session = sim.session()
+    sim.sqlite.execute("INSERT INTO ballast VALUES (zeroblob(600000))")
+    session.run("BEGIN")
+    session.run(last)
+    sim.fail("COMMIT", None, LEADERSHIP_LOST)  # only a large commit takes a second request
+    session.run("COMMIT")
+    assert not is_marked(sim)
+
+
+@pytest.mark.parametrize(
+    "sql",
+    ["INSERT INTO ballast VALUES (zeroblob(200000))", "DELETE FROM t", f"SELECT length('{'x' * 200_000}')"],
+    ids=["pages", "rows of a trigger", "bytes of queries"],
+)
+def test_earlier_small_work_does_not_add_up(sim, sql):
+    sim.sqlite.execute(f"CREATE TABLE u AS SELECT 1 AS n FROM ({MANY_ROWS}) LIMIT 300")
+    sim.sqlite.execute("CREATE TRIGGER r AFTER DELETE ON t BEGIN UPDATE u SET n = n; END")
+    session = sim.session()
+    for each in [sql, sql, sql, "REPLACE INTO t VALUES (1)"] * 3:
+        session.run(each)
+    assert (N1, "COMMIT") not in sim.requests
