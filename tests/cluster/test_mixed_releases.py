@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.driver import Connection, Session
+from dqshell.driver import SPARE, Connection, Session
 from dqshell.errors import EndangersServer
 from tests.cli.program import within
 from tests.driver.nodes import leader_of
@@ -66,6 +66,21 @@ def test_vacuum_and_deletion_wait_for_the_last_member(mixed):
         upgrade(mixed, 3, "forky")
         session.run("VACUUM")
         session.delete_database()
+
+
+def test_an_old_spare_stops_a_vacuum_only_if_it_answers(mixed):
+    with Session(mixed.addresses, "app") as session:
+        session.run("DELETE FROM t")
+        with Connection.connect(session.node) as leader:
+            leader.assign(mixed.nodes[2].id, SPARE)
+        with pytest.raises(EndangersServer, match="runs dqlite"):
+            session.run("VACUUM")
+        mixed.stop(3)
+        session.run("VACUUM")
+    upgrade(mixed, 3, "forky")
+    assert run(mixed, "assign", "--yes", mixed.addresses[2], "voter").code == 0
+    assert run(mixed, "transfer", "--yes", mixed.addresses[2]).code == 0
+    assert run(mixed, "app", "PRAGMA integrity_check; PRAGMA page_count").stdout.split() == ["ok", "2"]
 
 
 def test_a_new_database_gets_a_warning_that_names_the_older_member(mixed):

@@ -3,6 +3,8 @@
 While a cluster is upgraded, its members run different releases. The leader's release decides only what happens on the
 leader. A new database, a deletion and a VACUUM also reach all other members: one that is down gets them when it
 returns, and a spare when it is promoted. A member that does not answer may have any release.
+
+A spare may be away for months, and is sent nothing meanwhile. So its silence alone does not stop a VACUUM.
 """
 
 from __future__ import annotations
@@ -13,12 +15,12 @@ from ...errors import EndangersServer, Error
 from ...sqltext.statement import Statement
 from ...system.log import Logger
 from ...system.threads import ask_all
-from ...wire.messages import ServerInfo
+from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.refusals import MIXING, SEVERAL_DATABASES
 from ..quirks.releases import CANNOT_DELETE, CANNOT_SHRINK, MIXES_DATABASES, Releases, identify
-from .network import Network
+from .network import Listener, Network
 
 _log = Logger(__name__)
 
@@ -33,6 +35,11 @@ def members_that_may(
 
     All are asked now, because any of them may have been restarted with another release.
     """
+    return _with_flaw(flaw, _ask(members, network, seconds))
+
+
+def _ask(members: Sequence[ServerInfo], network: Network, seconds: float | None = None) -> dict[str, Releases | None]:
+    """The kind of each member by its address; None if it does not answer."""
 
     def ask(address: str) -> tuple[str, Releases | None]:
         try:
@@ -43,9 +50,12 @@ def members_that_may(
 
     addresses = [member.address for member in members]
     kinds = dict(ask_all(ask, addresses, seconds or network.timeout))
+    return {address: kinds.get(address) for address in addresses}
+
+
+def _with_flaw(flaw: Releases, kinds: dict[str, Releases | None]) -> str:
     found = []
-    for address in addresses:
-        kind = kinds.get(address)
+    for address, kind in kinds.items():
         if kind is None:
             found.append(f"{address} does not answer (it may run any release)")
         elif kind.may(flaw):
@@ -63,7 +73,9 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
     return f"{MIXING}, and {who}" if who else ""
 
 
-def check_members(statement: Statement, leader: Connection, kind: Releases, network: Network) -> None:
+def check_members(
+    statement: Statement, leader: Connection, kind: Releases, network: Network, listener: Listener
+) -> None:
     """Refuse a statement that the leader can run, but another member may not survive. `kind` is the leader's.
 
     Raises EndangersServer, DatabaseError.
@@ -78,10 +90,20 @@ def check_members(statement: Statement, leader: Connection, kind: Releases, netw
         return
     if kind.may(flaw):
         return  # the leader cannot run it, which has a message of its own
-    who = members_that_may(flaw, leader.cluster(), network)
+    members = leader.cluster()
+    kinds = _ask(members, network)
+    unchecked = []
+    if flaw is CANNOT_SHRINK:
+        unchecked = [member.address for member in members if member.role == SPARE and kinds[member.address] is None]
+    who = _with_flaw(flaw, {address: kinds[address] for address in kinds if address not in unchecked})
     if who:
         reason = f"{name} is refused: {harm}, and {who}"
         _log.info("%s", reason)
         raise EndangersServer(
             reason, advice=f"Run it when all members are up, and have been upgraded. {EndangersServer.advice}"
+        )
+    for address in unchecked:
+        listener.notice(
+            f"the spare {address} does not answer, so its release was not checked. If it runs a dqlite before "
+            "1.18.2, upgrade it before it gets another role"
         )

@@ -191,7 +191,7 @@ class Sender:
             state.commits.check_node(connection)
         if self._is_checked:
             check_statement(statement, state.link.kind)
-            check_members(statement, connection, state.link.kind, state.link.network)
+            check_members(statement, connection, state.link.kind, state.link.network, state.link.listener)
         if statement.pragma is not None:
             state.foreign_keys.check_pragma(connection, *statement.pragma, state.transaction.is_open)
 
