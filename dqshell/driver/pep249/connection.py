@@ -10,7 +10,7 @@ A node sends one result at a time. So before the next statement, the unread rows
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from itertools import islice
 from operator import length_hint
 from os import getpid
@@ -232,9 +232,25 @@ class Connection:
             )
         return lock
 
+    @contextmanager
+    def prepared(self, statement: Statement, may_begin: bool = True) -> Iterator[None]:
+        """Around a use of `session` for this statement: begin its transaction, and keep other threads out."""
+        lock = self._take_turn()
+        try:
+            self._prepare(statement, may_begin)
+            yield
+        except (BusySnapshot, ProgrammingError) as error:
+            raise _for_programs(error) from error.__cause__
+        finally:
+            lock.release()
+
+    def discard(self, rows: Unfetched) -> None:
+        """Give up rows that `run` has returned."""
+        rows.discard()
+
     def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
-        lock = self._take_turn()
+        lock = self._take_turn()  # as in `prepared`, whose generator would slow each statement down
         try:
             self._prepare(statement, may_begin)
             is_pragma = statement.verb == "PRAGMA" and not values
@@ -272,15 +288,8 @@ class Connection:
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
-        lock = self._take_turn()
-        try:
-            self._prepare(work.statement, may_begin=True)
-            with self.session.atomic(write=True) if self.in_transaction else nullcontext():
-                self._run_many(work, rows)
-        except (BusySnapshot, ProgrammingError) as error:
-            raise _for_programs(error) from error.__cause__
-        finally:
-            lock.release()
+        with self.prepared(work.statement), self.session.atomic(write=True) if self.in_transaction else nullcontext():
+            self._run_many(work, rows)
 
     def _run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         outer, self._many = self._many, work

@@ -238,14 +238,15 @@ class Transaction:
 
     def refuse(self, statement: Statement, cause: str) -> TransactionLost:
         """Return the error for a statement. A COMMIT ends the loss. `cause`: why the last connection ended."""
-        error = self._refusal(statement, cause)
+        error = self.refusal(statement, cause)
         if statement.control == COMMIT:
             self._on(Event.ENDED)
         else:
             self._on(Event.READ_REFUSED if statement.reads else Event.WRITE_REFUSED)
         return error
 
-    def _refusal(self, statement: Statement, cause: str) -> TransactionLost:
+    def refusal(self, statement: Statement, reason: str) -> TransactionLost:
+        """The error of `refuse`, without its transition."""
         if self.is_inherited:
             return TransactionLost(
                 "the open transaction belongs to the process that forked this one; this statement was not run",
@@ -257,7 +258,7 @@ class Transaction:
         elif self.undone:
             error = TransactionLost(f"the transaction was rolled back ({self.undone})", advice=advice)
         else:
-            error = TransactionLost(f"the transaction was lost ({cause})")
+            error = TransactionLost(f"the transaction was lost ({reason})")
         if statement.control == COMMIT:
             return error.amended(Effect.NOTHING_OF_IT_APPLIED, advice=RUN_AGAIN)
         return error.amended(Effect.NOTHING_OF_IT_APPLIED, Effect.NOT_RUN)
@@ -311,6 +312,21 @@ class Transaction:
     def _is_outermost_release(self, statement: Statement) -> bool:
         name = statement.savepoint
         return statement.control == RELEASE and name in self._savepoints and self._position(name) == 0
+
+    # Kept for programs of earlier releases. Nothing sets or reads the first two any more.
+
+    rewrites = False
+    only_adds_to: str | None = None
+
+    @property
+    def has_read(self) -> bool:
+        """Whether it may hold a snapshot."""
+        return self.is_open and self.lock is not Lock.NONE
+
+    def acknowledged(self, connected: bool) -> None:
+        """The user knows that the transaction is lost."""
+        self._is_connected = connected
+        self.ended()
 
 
 def _ends_with_rollback(statement: Statement) -> bool:
