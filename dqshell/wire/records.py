@@ -100,10 +100,12 @@ class Record:
     """
 
     names: ClassVar[tuple[str, ...]] = ()
+    required: ClassVar[int] = 0  # how many fields have no default; kept for programs of earlier releases
     layout: ClassVar[list[tuple[Encoder, Decoder]]] = []
 
     def __init_subclass__(cls) -> None:
         cls.names = tuple(cls.__annotations__)
+        cls.required = sum(not hasattr(cls, name) for name in cls.names)
         cls.layout = [_coders_of(kind) for kind in cls.__annotations__.values()]
         _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)
 

@@ -91,6 +91,13 @@ class Connection(Exchange, ABC):
     name.
     """
 
+    # Programs of earlier releases may use these. They have no effect, because `cleanup` sees to unread results.
+    linger = 0.0
+    was_cut = False
+
+    def waiting(self, message: str) -> None:
+        """Do nothing."""
+
     def __init__(self, stream: Stream, address: str, timeout: float = 5.0) -> None:
         super().__init__(stream, address, timeout)
         self.server: messages.Server | None = None
@@ -136,6 +143,15 @@ class Connection(Exchange, ABC):
     @patience.setter
     def patience(self, timeout: Patience | None) -> None:
         self.reply_timeout = timeout
+
+    @property
+    def witness(self) -> Callable[[str, Awaited], str] | None:
+        """The old name of `find_loss`."""
+        return self.find_loss
+
+    @witness.setter
+    def witness(self, find_loss: Callable[[str, Awaited], str] | None) -> None:
+        self.find_loss = find_loss
 
     @property
     def database(self) -> str | None:
