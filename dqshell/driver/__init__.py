@@ -9,7 +9,7 @@
 
 For programs and libraries that expect PEP 249, this module also has what it demands:
 
-    connection = connect("10.0.0.1:9001,10.0.0.2:9001", "mydb")
+    connection = connect("10.0.0.1:9001,10.0.0.2:9001", "mydb", begin="sqlite3")
     with connection:
         connection.execute("INSERT INTO people(name) VALUES (?)", ["Ada"])
 

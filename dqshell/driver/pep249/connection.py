@@ -34,6 +34,7 @@ from ..sessions.transaction import Stage
 from .adapting import sql_parameters
 from .executemany import ManyRows, after_changes
 from .fetching import Unfetched, row_maker
+from .overlapping import OVERLAPS
 from .postponed_pragma import PostponedPragma
 
 _log = Logger(__name__)
@@ -220,6 +221,8 @@ class Connection:
             writes = self._begin == "immediate" or statement.writes
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
             self.has_only_read = statement.reads
+            if not writes:
+                OVERLAPS.began(self.session)
 
     def _take_turn(self) -> RLock:
         """Keep other threads out, which would read the answers to our statement. The caller releases the lock."""

@@ -1,0 +1,58 @@
+"""Warn once if the transactions that queries begin overlap without a gap, as those of a thread pool do.
+
+For the node, they are one long reader (releases.DIES_OF_READERS). None of them is idle, so no idle rule ends them.
+"""
+
+from __future__ import annotations
+
+import os
+from threading import Lock
+from weakref import WeakSet
+
+from ..quirks.releases import DIES_OF_READERS
+from ..sessions.session import Session
+from ..sessions.transaction import Transaction
+
+_MANY = 20  # transactions in a row that have begun while another was open; a few do that in many harmless programs
+
+
+class Overlaps:
+    """The transactions of this process that the default of `begin` has begun for a query, by node and database."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._lock = Lock()
+        self._has_warned = False
+        self._series: dict[tuple[str | None, str], tuple[int, WeakSet[Transaction]]] = {}
+
+    def began(self, session: Session) -> None:
+        if not session.kind.may(DIES_OF_READERS):
+            return
+        if not self._lock.acquire(blocking=False):  # a signal handler must not wait for the code that it interrupts
+            return
+        try:
+            if not self._has_warned and self._count(session) >= _MANY:
+                self._has_warned = True
+                session._state.link.listener.warning(
+                    f"the transactions of this process overlap without a gap. If that goes on while 33 MB are written, "
+                    f"the leader {session.node} can crash. By default, even a query begins a transaction. To avoid "
+                    'that, connect with begin="sqlite3", or add begin=sqlite3 to the URL'
+                )
+        finally:
+            self._lock.release()
+
+    def _count(self, session: Session) -> int:
+        """Add the session's new transaction. Returns how many in a row have overlapped an earlier one."""
+        place = session.node, session.database
+        count, known = self._series.get(place) or (0, WeakSet())
+        overlaps = any(other.is_open and other is not session.transaction for other in known)
+        count = count + 1 if overlaps else 0
+        known.add(session.transaction)
+        self._series[place] = count, known
+        return count
+
+
+OVERLAPS = Overlaps()
+os.register_at_fork(after_in_child=OVERLAPS.reset)
