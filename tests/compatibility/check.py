@@ -93,7 +93,7 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     (tree / "tests" / HERE.name).symlink_to(HERE)
 
     variables = {name: value for name, value in os.environ.items() if not name.startswith("XDG_")}
-    variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed)}
+    variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed), "DQSHELL_TEST_RELEASED_COMMIT": release}
     print(f"{release}: what it stored and printed", flush=True)
     failed = run_and_show(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
     print(f"{release}: its own tests, and the examples of its manual", flush=True)

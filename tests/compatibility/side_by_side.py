@@ -5,23 +5,31 @@ Today's program opens what the release has stored, and prints the same fields in
 
 from __future__ import annotations
 
+import csv
 import json
 import os
 import pickle
 import re
+import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from importlib import import_module
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from dqshell.commands.framework.catalog import split
 from dqshell.errors import Error
 from tests.cli.program import Finished, command, surroundings, within
-from tests.conftest import UNHURRIED_MS
+from tests.cli.test_contract import TOUR, fill, options_of
+from tests.compatibility.differences import RELEASES
+from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
 from tests.limits import LIMIT
 from tests.repl.terminal import CTRL_D, ENTER, UP, Terminal
@@ -31,6 +39,7 @@ if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
 INSTALLED = Path(os.environ["DQSHELL_TEST_RELEASED"])
+IS_NEWEST = os.environ["DQSHELL_TEST_RELEASED_COMMIT"] == RELEASES[0]
 TABLE = """CREATE TABLE t (id INTEGER PRIMARY KEY, value, at DATETIME);
 INSERT INTO t VALUES (1, 'ü, "q"' || char(10), '2026-01-02 03:04:05'), (2, x'00ff', NULL), (3, 0.1, NULL),
     (4, 9007199254740993, NULL), (5, NULL, NULL), (6, '', NULL);"""
@@ -179,6 +188,14 @@ def test_a_drained_node(fresh_cluster: ClusterFactory, old: Program, new: Progra
     assert roles() == before
 
 
+def on_a_copy(program: Program, *arguments: str) -> str:
+    """The output of a run that leaves the stored state as it is."""
+    with TemporaryDirectory() as state:
+        shutil.copytree(program.home / "dqshell", Path(state, "dqshell"))
+        variables = {**program.variables, "XDG_STATE_HOME": state}
+        return subprocess.check_output([*program.words, *arguments], env=variables, text=True, timeout=LIMIT)
+
+
 def test_a_transaction_in_doubt_and_its_session(fresh_cluster: ClusterFactory, old: Program, new: Program) -> None:
     cluster = fresh_cluster(2, latency_ms=200)  # the leader leads on for 3 s, in which the statement must arrive
     connect(cluster, old, new)
@@ -195,6 +212,9 @@ def test_a_transaction_in_doubt_and_its_session(fresh_cluster: ClusterFactory, o
     sessions = [json.loads(program("sessions", "db", "-f", "json")) for program in (old, new)]
     assert_same_fields(*sessions)
     assert [len(rows) for rows in sessions] == [1, 1]
+    if IS_NEWEST:  # the tour of all commands has nothing to settle, and so sees no columns
+        headers = [on_a_copy(program, "settle", "-f", "csv", "-H").splitlines()[0] for program in (old, new)]
+        assert headers[0] == headers[1]
     assert [doubt["outcome"] for doubt in json.loads(new("settle", "-f", "json"))] == ["applied"]
     new("db", "--exactly-once", "INSERT INTO t VALUES (2)")
 
@@ -275,6 +295,15 @@ def test_classes_and_functions_can_be_imported_from_where_they_were_defined(libr
         assert getattr(import_module(module), name) is getattr(import_module(public_module), public_name)
 
 
+def test_objects_keep_their_public_attributes(cluster: Sandbox, filled: str, old: Program, new: Program) -> None:
+    """If one was renamed, keep the old name as an alias."""
+    words = [sys.executable, str(Path(__file__).with_name("attributes.py")), ",".join(cluster.addresses), filled]
+    before, today = (set(json.loads(subprocess.check_output(words, env=one.variables))) for one in (old, new))
+    assert {"Session.run", "Session.database"} <= before
+    lost = sorted(before - today)
+    assert not lost, f"lost: {', '.join(lost)}"
+
+
 def test_pickles(library: Any) -> None:
     _, values = library
     for data, kind, attributes in values:
@@ -321,6 +350,73 @@ def test_new_fields_are_at_the_end(line: str, cluster: Sandbox, filled: str, old
     assert before.stdout, before
     columns = before.stdout.splitlines()[0].split(",")
     assert new.run(*words, "-f", "csv", "-H").stdout.splitlines()[0].split(",")[: len(columns)] == columns
+
+
+# Options and dot-commands that print other rows than the commands of TOUR do.
+MORE_ROWS = """
+  health --write d
+  history d --directory {data} --summary
+  kube get configmaps -A --database k8s
+  sql d .cluster
+  sql d .databases
+  sql d .nodes
+  sql d .health
+  sql d .leader
+  sql d '.describe {1}'
+""".strip("\n").splitlines()
+
+
+def columns_on_tour(program: Program, cluster: Sandbox, port: int) -> dict[str, object]:
+    """For each line that the program knows: the header that it prints, or else the number of its fields."""
+    program.variables |= {"DQSHELL_SERVERS": ",".join(cluster.addresses[:3]), "DQSHELL_CONFIG": "config.toml"}
+    (program.home / "config.toml").touch(0o600)
+    inserts = program("history", "d", "--table=t", "--only=insert", "--directory", cluster.nodes[0].home, "-f", "json")
+    names = {"id": cluster.nodes[3].id, "sandbox": cluster.directory, "data": cluster.nodes[2].home, "port": port}
+    names["entry"] = json.loads(inserts)[0]["entry"]
+    runs = []
+    for line in MORE_ROWS + TOUR:
+        words = shlex.split(line[2:].format(None, *cluster.addresses, **names))
+        variables = {"DQSHELL_DATABASE": "controller"} if words[0] == "models" else {}
+        options = [option for option in ("-H", "--yes") if option in options_of(split(words)[0])]
+        runs.append((f"{line[2:]} -f csv", [*words, "-f", "csv", *options], variables))
+        if line[0] != "+":  # it can be repeated
+            runs.append((line[2:], [*words, *{"--yes"}.intersection(options)], variables))
+    script = [sys.executable, str(Path(__file__).with_name("many_runs.py"))]
+    try:
+        given = json.dumps([run[1:] for run in runs]).encode()
+        results = json.loads(subprocess.check_output(script, input=given, cwd=program.home, env=program.variables))
+    finally:
+        program.run("sandbox", "down", "--dir", "other")
+    found: dict[str, object] = {}
+    for (line, *_), (code, first) in zip(runs, results, strict=True):
+        if not line.endswith("-f csv"):
+            if code == 0:  # a second run may refuse to replace the file of the first
+                found[line] = first.count("|") + 1
+        elif code != 2:
+            assert code == 0, line
+            [fields] = csv.reader([first.replace(", ", " ")])  # a few commands print a sentence
+            found[line] = first if re.fullmatch(r"[\w,-]+", first) else len(fields)
+    return found
+
+
+@pytest.mark.skipif(not IS_NEWEST, reason="columns that were added up to the newest release stay")
+def test_formats_without_names_get_no_new_column(
+    fresh_cluster: ClusterFactory, free_port: int, old: Program, new: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Scripts read the last field, or the rest of a line. Put a new fact into JSON, and onto the terminal."""
+    with ThreadPoolExecutor() as pool:
+        tours = []
+        for number, program in enumerate((old, new)):
+            program.home /= str(number)
+            program.home.mkdir()
+            program.variables["XDG_STATE_HOME"] = str(program.home)
+            monkeypatch.chdir(program.home)
+            cluster = fresh_cluster(3, STEADY_LATENCY_MS, spares=1)
+            fill(cluster)
+            tours.append(pool.submit(columns_on_tour, program, cluster, free_port + number))
+        before, today = (tour.result() for tour in tours)
+    assert len(before) > len(TOUR)
+    assert {line: today.get(line) for line in before} == before
 
 
 def test_new_fields_of_an_error_are_at_the_end(filled: str, old: Program, new: Program) -> None:
