@@ -1,7 +1,7 @@
 """Start, find, signal and end the processes of a sandbox.
 
 A process belongs to a sandbox if it runs node.py in the sandbox's directory. No pid is ever stored, so reused pids do
-not matter. Signals are sent through a pidfd, which always means the same process.
+not matter. A process is checked again just before it gets a signal. (Portable builds of Python have no pidfd.)
 
 Run as a script, this module is the janitor of a private sandbox. It uses only the standard library:
 
@@ -11,14 +11,17 @@ Run as a script, this module is the janitor of a private sandbox. It uses only t
 from __future__ import annotations
 
 import os
-import select
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable
+from typing import NamedTuple
 
 SCRIPT = "node.py"
+
+_POLL = 0.002  # seconds between two looks at a process that is ending
 
 
 def interpreter(script: str) -> list[str]:
@@ -32,28 +35,19 @@ def interpreter(script: str) -> list[str]:
     return [sys.executable, "-IS", "-c", code, script]
 
 
-def spawn(command: list[str], output: str, stdin: int | None = None) -> int:
+def spawn(command: list[str], output: str, stdin: int = subprocess.DEVNULL) -> int:
     """Start a process in its own session, which no Ctrl-C and no closing terminal reaches.
 
     Its output is appended to the file `output`. Returns its pid. Raises OSError if the program cannot be run.
     """
-    give_stdin: tuple[object, ...] = (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0)
-    if stdin is not None:
-        give_stdin = (os.POSIX_SPAWN_DUP2, stdin, 0)
-    return os.posix_spawnp(
-        command[0],
-        command,
-        os.environ,
-        file_actions=[
-            give_stdin,
-            (os.POSIX_SPAWN_OPEN, 1, output, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644),
-            (os.POSIX_SPAWN_DUP2, 1, 2),
-        ],
-        setsid=True,
-        # The child would inherit the signals that we block or ignore.
-        setsigmask=[],
-        setsigdef=[signal.SIGINT, signal.SIGHUP, signal.SIGTERM, signal.SIGPIPE],
-    )
+    log = os.open(output, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+    try:
+        process = subprocess.Popen(command, stdin=stdin, stdout=log, stderr=log, start_new_session=True)
+    finally:
+        os.close(log)
+    # The process may outlive us, and `exit_code` asks for it by its pid. So Popen must neither reap it nor warn.
+    process.returncode = 0
+    return process.pid
 
 
 def exit_code(pid: int) -> int | None:
@@ -102,20 +96,37 @@ def find(directory: str) -> dict[str, int]:
     return pids
 
 
-def is_paused(pid: int) -> bool:
-    """Whether a signal has stopped the process (state T in proc(5))."""
+class _Status(NamedTuple):
+    """Fields of /proc/PID/stat; see proc(5)."""
+
+    state: str
+    threads: int
+    start_time: int  # distinguishes a process from a later one with the same pid
+
+
+def _status_of(pid: int) -> _Status | None:
+    """None if there is no such process."""
     try:
         with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as file:
             # The name before the state is in parentheses, and may contain some.
-            return file.read().rpartition(")")[2].split()[0] == "T"
-    except OSError:
-        return False
+            fields = file.read().rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError, PermissionError):
+        return None
+    return _Status(fields[0], int(fields[17]), int(fields[19]))
 
 
-def _ready(file: int, events: int, seconds: float) -> bool:
-    poll = select.poll()
-    poll.register(file, events)
-    return bool(poll.poll(seconds * 1000))
+def is_paused(pid: int) -> bool:
+    """Whether a signal has stopped the process."""
+    status = _status_of(pid)
+    return status is not None and status.state == "T"
+
+
+def _has_ended(pid: int, start_time: int) -> bool:
+    status = _status_of(pid)
+    if status is None or status.start_time != start_time:
+        return True
+    # The main thread can be a zombie while other threads still hold the sockets and files.
+    return status.state == "Z" and status.threads == 1
 
 
 def send(
@@ -123,31 +134,27 @@ def send(
     home: str,
     *signals: signal.Signals,
     wait: float = 0.0,
-    ready: Callable[[int, int, float], bool] = _ready,
+    sleep: Callable[[float], None] = time.sleep,
 ) -> bool:
     """Send signals to the node in `home`, whose pid `find` returned. Wait up to `wait` seconds for its end.
 
     Returns True if the node has ended, even if it had ended before. Another process with the same pid gets no signal.
-    `ready` waits for a file descriptor.
     """
-    try:
-        handle = os.pidfd_open(pid)
-    except ProcessLookupError:
+    status = _status_of(pid)
+    if status is None or home_of(pid) != home:
         return True
     try:
-        if home_of(pid) != home:
-            return True
         for number in signals:
-            signal.pidfd_send_signal(handle, number)
-        # It is readable when the whole process has ended, with all threads and sockets.
-        ended = ready(handle, select.POLLIN, wait)
+            os.kill(pid, number)
     except ProcessLookupError:
         return True
-    finally:
-        os.close(handle)
-    if ended:
-        exit_code(pid)  # if it is our child, it stays a zombie until we ask
-    return ended
+    deadline = time.monotonic() + wait
+    while not _has_ended(pid, status.start_time):
+        if time.monotonic() >= deadline:
+            return False
+        sleep(_POLL)
+    exit_code(pid)  # if it is our child, it stays a zombie until we ask
+    return True
 
 
 def kill_all(directory: str, wait: float = 30.0) -> bool:
