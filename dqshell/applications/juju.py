@@ -155,9 +155,7 @@ def _file_in_memory(name: str, text: str) -> str:
     `dqshell config` shows settings, so a setting must not contain the key itself. The key must not be written to disk,
     either.
     """
-    descriptor = os.memfd_create(f"dqshell-{name}")
-    os.fchmod(descriptor, 0o600)
-    os.write(descriptor, text.encode())
+    descriptor = small_files.in_memory(f"dqshell-{name}", text.encode())
     return f"/proc/self/fd/{descriptor}"
 
 

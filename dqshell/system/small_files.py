@@ -19,6 +19,7 @@ QUOTES_SQL = 1 << 28  # bytes, for files that contain a statement
 
 _NO_WRITER = 1.0  # seconds to wait until a pipe has a writer
 _SILENCE = 10.0  # seconds to wait for more data from a pipe
+_MFD_CLOEXEC = 1  # see memfd_create(2)
 
 
 def read(path: str | os.PathLike[str], limit: int = LIMIT) -> bytes:
@@ -69,6 +70,26 @@ def append(path: str, data: bytes, anew: bool = False) -> None:
             data = data[os.write(descriptor, data) :]
     finally:
         os.close(descriptor)
+
+
+def in_memory(name: str, data: bytes) -> int:
+    """The descriptor of a new file for a secret. Raises OSError.
+
+    The file is in no directory and on no disk. It disappears when it is closed, or the process ends in any way.
+    """
+    import ctypes  # portable builds of Python lack os.memfd_create, although the machine's C library has it
+
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), _MFD_CLOEXEC)
+    if descriptor < 0:
+        code = ctypes.get_errno()
+        raise OSError(code, os.strerror(code))
+    try:
+        os.fchmod(descriptor, 0o600)
+        os.write(descriptor, data)
+    except OSError:
+        os.close(descriptor)
+        raise
+    return descriptor
 
 
 def _too_large(limit: int) -> OSError:

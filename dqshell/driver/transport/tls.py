@@ -17,6 +17,7 @@ from select import POLLIN, POLLOUT
 from time import monotonic
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
+from ...system import small_files
 from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
@@ -424,9 +425,8 @@ def _as_file(pem: str) -> Iterator[str]:
     if not is_pem(pem):
         yield pem
         return
-    descriptor = os.memfd_create("pem")
+    descriptor = small_files.in_memory("pem", pem.encode())
     try:
-        os.write(descriptor, pem.encode())
         yield f"/proc/self/fd/{descriptor}"
     finally:
         os.close(descriptor)
