@@ -164,7 +164,7 @@ def _causes_in_directory(
 ) -> list[str]:
     from ..recovery.causes import causes  # a healthy cluster needs none of these
     from ..recovery.data_places import find_data
-    from ..sandbox.installed import installed_version
+    from ..sandbox.node import installed_version
     from ..system.atomic_file import explained
 
     progress = context.console.progress

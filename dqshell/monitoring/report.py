@@ -24,7 +24,7 @@ from ..output.report import without_keys
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.inspect import inspect
 from ..render.values import markdown_cell, sanitize
-from ..sandbox.installed import installed_version
+from ..sandbox.node import installed_version
 from ..system.deadline import Deadline
 from ..system.shell_command import shell_command
 from ..version import commit

@@ -6,7 +6,6 @@
     processes  starts, finds and ends the nodes' processes, and cleans up after an owner that was killed
     node       runs one node in its own process, because a failed assertion in libdqlite ends the process
     gate       puts TLS in front of a node
-    installed  tells which libdqlite this machine has
 
 Linux only, like libdqlite. This package imports nothing, so it costs nothing if it is not used.
 """

@@ -19,10 +19,12 @@ import signal
 import socket
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from itertools import pairwise
 
 LIBRARY = "libdqlite.so.0"
 LIBRARY_VARIABLE = "DQSHELL_LIBDQLITE"
+SQLITE = "libsqlite3.so.0"
 
 # These releases crash on a snapshot of several databases (see driver/quirks/releases.py), or cannot be started again.
 # So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory. 1.18.1
@@ -45,13 +47,40 @@ class NodeError(Exception):
         self.code = code
 
 
-def load() -> ctypes.CDLL:
-    """Load libdqlite and declare its functions. Otherwise, ctypes would truncate the 64-bit handle."""
+def _open_library() -> ctypes.CDLL:
     path = os.environ.get(LIBRARY_VARIABLE) or LIBRARY
     try:
-        library = ctypes.CDLL(path)
+        return ctypes.CDLL(path)
     except OSError as error:
         raise NodeError(NO_LIBRARY, f"{path} cannot be loaded: {error}") from error
+
+
+def _load_system_sqlite() -> None:
+    """Keep libdqlite from getting an SQLite that came with Python.
+
+    Conda's Python makes the loader search its own libraries first, even before LD_LIBRARY_PATH. But libdqlite depends
+    on internals of the SQLite that it was built for. The loader does not search for a library that is loaded already.
+    """
+    bundled = os.path.join(sys.base_prefix, "lib")
+    if not os.path.exists(f"{bundled}/{SQLITE}") or os.path.exists(f"{bundled}/{LIBRARY}"):
+        return
+    directories = [*os.environ.get("LD_LIBRARY_PATH", "").split(":"), "/usr/local/lib"]
+    # Distributions differ in where they keep their libraries, but the C library is among them.
+    with open("/proc/self/maps", "rb") as mappings:
+        for line in mappings:
+            directory, name = os.path.split(os.fsdecode(line.split(maxsplit=5)[-1]))
+            if name.startswith(("libc.so", "libc-")):
+                directories.append(directory)
+    for directory in filter(None, directories):
+        with suppress(OSError):
+            ctypes.CDLL(os.path.join(directory, SQLITE))
+            return
+
+
+def load() -> ctypes.CDLL:
+    """Load libdqlite for a node, and declare its functions. Otherwise, ctypes would truncate the 64-bit handle."""
+    _load_system_sqlite()
+    library = _open_library()
     node, text = ctypes.c_void_p, ctypes.c_char_p
     library.dqlite_node_create.argtypes = [ctypes.c_ulonglong, text, text, ctypes.POINTER(node)]
     library.dqlite_node_set_bind_address.argtypes = [node, text]
@@ -70,8 +99,16 @@ def load() -> ctypes.CDLL:
 
 def library_version() -> str:
     """The version that libdqlite reports, such as "1.18.1" (Debian 12's 1.11.1 reports 1.10.0). Raises NodeError."""
-    number = load().dqlite_version_number()
+    number = _open_library().dqlite_version_number()
     return f"{number // 10000}.{number // 100 % 100}.{number % 100}"
+
+
+def installed_version() -> str:
+    """The version that libdqlite on this machine reports; "" if there is none."""
+    try:
+        return library_version()
+    except NodeError:
+        return ""
 
 
 def take_port(address: str) -> socket.socket:
@@ -151,7 +188,7 @@ def run(
     """
     # Before the node starts its threads, so that they inherit the mask and leave the signals to this thread.
     signals = {signal.SIGTERM, signal.SIGINT}
-    signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+    signal.pthread_sigmask(signal.SIG_SETMASK, signals)
 
     library = load()
     enter(directory)

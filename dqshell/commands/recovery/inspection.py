@@ -17,7 +17,7 @@ from ...recovery.data_places import find_data
 from ...recovery.diagnosis import Diagnosis
 from ...recovery.inspect import Inspection, compare, has_several_voters, newest_of
 from ...recovery.inspect import inspect as read
-from ...sandbox.installed import installed_version
+from ...sandbox.node import installed_version
 from ...system.atomic_file import cannot
 from ...system.shell_command import shell_command
 from ...wording import counted, readable_size

@@ -22,7 +22,7 @@ from ...recovery.losses import NOTHING_LOST
 from ...recovery.other_members import Answers, ask_members
 from ...recovery.recovery import Home, Recovery, carry_out, plan, read_home, running
 from ...recovery.recovery_steps import next_steps
-from ...sandbox.installed import installed_version
+from ...sandbox.node import installed_version
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
 from ...wording import joined
