@@ -9,6 +9,7 @@ import pytest
 
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell
+from tests.facts import Facts
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -82,3 +83,10 @@ def test_a_cluster_that_is_named_is_checked_too(cluster: Sandbox, tmp_path: Path
     assert checked(cluster.addresses[0]) == ("ok", 0)
     assert checked(NOBODY) == ("bad", 6)
     assert checked("") == ("bad", 6)
+
+
+@pytest.mark.parametrize(("launcher_words", "fact"), [("false", "code 1"), ("/nowhere/loader", "no such file")])
+def test_a_sandbox_that_cannot_start_is_a_warning(tmp_path: Path, launcher_words: str, fact: str) -> None:
+    found, _, code = findings(TMPDIR=str(tmp_path), DQSHELL_TEST_LAUNCHER=launcher_words)
+    assert (found["sandbox"], code) == (("warning", Facts(fact)), 0)
+    assert not list(tmp_path.glob("dqshell-sandbox-*"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import socket
 import stat
 import sys
 from pathlib import Path
@@ -16,8 +17,10 @@ from ...cluster.status.health import GREEN, Health
 from ...cluster.status.lookup import look_at_all
 from ...config import settings
 from ...driver.routing.reply import are_compiled
-from ...errors import ConfigurationError, Error, ExitCode
-from ...sandbox.node import NodeError, library_version
+from ...errors import ConfigurationError, Error, ExitCode, Interrupted
+from ...sandbox.forming import HOST
+from ...sandbox.local import Sandbox
+from ...sandbox.node import NodeError, installed_version, library_version
 from ...system import directories
 from ...system.shell_command import shell_command
 from ..framework.call import Call
@@ -44,8 +47,8 @@ _OLDEST, _NEWEST = (3, 10), (3, 14)
 @format_option
 @connection_options
 def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
-    """Check this installation: Python, the terminal, libdqlite, files, profiles. With -C or -s, also check whether that
-    cluster can be reached. Exits with 6 if there is a problem.
+    """Check this installation: Python, the terminal, libdqlite, files, profiles, and whether a sandbox starts. With -C
+    or -s, also check whether that cluster can be reached. Exits with 6 if there is a problem.
 
     Examples:
       dqshell doctor
@@ -61,6 +64,7 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
         "state directory": _check_state_directory,
         "configuration": _check_configuration,
         "profiles": _check_profiles,
+        "sandbox": _check_sandbox,
     }
     findings = {name: check(call) for name, check in checks.items()}
     if cluster is not None or servers is not None:
@@ -108,6 +112,26 @@ def _check_library(call: Call) -> Finding:
     except NodeError as error:
         advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
         return Finding(WARNING, str(error), advice)
+
+
+def _check_sandbox(call: Call) -> Finding:
+    """Start a sandbox of one node in a temporary directory, and remove it again."""
+    if not installed_version():
+        return Finding(WARNING, "cannot start without libdqlite")
+    unaffected = "This does not affect the work with other clusters."
+    try:
+        # Not the sandbox's usual port, which may belong to a real node that is just restarting.
+        with socket.socket() as probe:
+            probe.bind((HOST, 0))
+            port = probe.getsockname()[1]
+        Sandbox.private(1, port=port).down()
+    except Interrupted:
+        raise
+    except Error as error:
+        return Finding(WARNING, error.message, error.advice or unaffected)
+    except Exception as error:  # whatever this Python or this machine lacks is a finding
+        return Finding(WARNING, f"cannot start: {type(error).__name__}: {error}", unaffected)
+    return Finding(OK, "a test node started and answered")
 
 
 def _check_compiled(call: Call) -> Finding:
