@@ -69,7 +69,9 @@ install_peers() {
             not_run "the tests that need these packages:" $packages
     done
     [ -z "$lacked_lxd" ] || disable_lxd
-    fetch_kubernetes || not_run "the tests with Kubernetes, unless kube-apiserver, kubectl and etcd are on PATH"
+    # shellcheck disable=SC2086  # a list
+    from_conda_forge kubernetes kube-apiserver $kubernetes_packages ||
+        not_run "the tests with Kubernetes, unless kube-apiserver, kubectl and etcd are on PATH"
 }
 
 # not_run WORDS: say that tests are left out, which fails .ci/run.
@@ -78,16 +80,27 @@ not_run() {
     [ -z "${DQSHELL_TEST_SUMMARY:-}" ] || echo "NOT RUN: $*" >>"$DQSHELL_TEST_SUMMARY"
 }
 
-# From conda-forge, where micromamba is installed.
-fetch_kubernetes() {
-    kubernetes=$PWD/.servers/kubernetes
-    [ ! -e "$kubernetes/bin/kube-apiserver" ] || return 0
-    command -v micromamba >/dev/null || return 1
-    # shellcheck disable=SC2086  # a list
-    step "Fetching $kubernetes_packages (micromamba)" \
-        timeout 300 micromamba create -y -p "$kubernetes" -c conda-forge $kubernetes_packages && return
-    rm -rf "$kubernetes"
+# from_conda_forge DIRECTORY PROGRAM PACKAGE...: installs into .servers/DIRECTORY, unless that has the program.
+from_conda_forge() {
+    prefix=$PWD/.servers/$1
+    [ ! -e "$prefix/bin/$2" ] || return 0
+    shift 2
+    command -v micromamba >/dev/null || { say "micromamba is not installed, and is needed to fetch $*"; return 1; }
+    step "Fetching $* (micromamba)" \
+        timeout 300 micromamba create -y -p "$prefix" --override-channels -c conda-forge "$@" && return
+    rm -rf "$prefix"
     return 1
+}
+
+# portable_python: prints the path of conda-forge's oldest Python that we support. It is built for old systems, so
+# it lacks some functions, and it has a newer SQLite and OpenSSL of its own.
+portable_python() {
+    if from_conda_forge python python python=3.10; then
+        echo "$prefix/bin/python"
+    else
+        not_run "the tests with conda-forge's Python"
+        return 1
+    fi
 }
 
 # without_services COMMAND...: what it installs does not begin to run. (See invoke-rc.d(8).)

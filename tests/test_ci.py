@@ -64,3 +64,15 @@ def test_without_a_mirror_no_test_runs_on_the_wrong_server(tmp_path):
     done = subprocess.run([tmp_path / "dev", "servers"], env=variables, capture_output=True, text=True, check=False)
     assert (done.returncode, "nothing was run" in done.stderr) == (1, True), done
     assert not (tmp_path / ".venv").exists()
+
+
+def test_without_micromamba_the_portable_python_is_reported_as_not_run(tmp_path):
+    (tmp_path / "tests").mkdir()
+    for name in "dev", "tests/fetch.sh":
+        shutil.copy(ROOT / name, tmp_path / name)
+    (tmp_path / "dirname").symlink_to(shutil.which("dirname"))
+    variables = surroundings(PATH=str(tmp_path), DQSHELL_TEST_SUMMARY="summary")
+    words = [tmp_path / "dev", "pythons", "--portable"]
+    done = subprocess.run(words, env=variables, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout, "micromamba" in done.stderr) == (1, "", True), done
+    assert (tmp_path / "summary").read_text().startswith("NOT RUN")

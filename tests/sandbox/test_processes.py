@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.sandbox import processes
+from dqshell.sandbox.forming import check_ports
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -77,3 +78,18 @@ def test_a_name_with_parentheses_does_not_hide_the_state(tmp_path: Path) -> None
     finally:
         process.kill()
         process.wait()
+
+
+def test_a_node_gets_the_sqlite_of_the_system_whatever_python_brings(single: Sandbox) -> None:
+    [pid] = processes.find(single.directory).values()
+    with open(f"/proc/{pid}/maps", encoding="utf-8") as mappings:
+        [sqlite] = {line.split()[-1] for line in mappings if "/libsqlite3." in line}
+    assert sys.base_prefix.startswith("/usr") or not sqlite.startswith(os.path.realpath(sys.base_prefix))
+
+
+def test_a_killed_node_has_given_up_its_port_and_is_no_zombie(single: Sandbox, free_port: int) -> None:
+    [pid] = processes.find(single.directory).values()
+    assert os.getsid(pid) == pid
+    single.kill(1)
+    check_ports([free_port])
+    assert not os.path.exists(f"/proc/{pid}")
