@@ -534,3 +534,24 @@ def test_what_would_end_nodes_is_refused_with_its_line(into: Into) -> None:
         (3, "'1.5' in column at"),
     ]
     assert into.sql("SELECT id FROM t").split() == ["'1'", "'4'"]
+
+
+@pytest.mark.parametrize(
+    ("values", "obstacle", "advice"),
+    [
+        ("9.99 120.50 17.25", "120.50", ["--types", "numeric"]),
+        ("9 17.0 120.5", "17.0", ["--types", "numeric"]),
+        ("1e1 9 120.5", "1e1", ["--types", "numeric"]),
+        ("9.99 n/a 120.5", "n/a", ["--null", "n/a"]),
+        pytest.param("9.99 " * 2500 + "120.50", "120.50", ["--types", "numeric"], id="late"),
+    ],
+)
+def test_the_value_that_makes_numbers_text_is_named(into: Into, values: str, obstacle: str, advice: list[str]) -> None:
+    data = "id,name,price\n" + "".join(f"1,Ada,{value}\n" for value in values.split())
+    said = into.run(data, "-H").stderr
+    assert said == Facts("column price", obstacle, advice[0])
+    assert "column name" not in said
+    assert "--types text" not in said
+    assert into.sql("SELECT DISTINCT typeof(price) FROM t; DROP TABLE t") == "'text'\n"
+    assert "column price" not in into.run(data, "-H", *advice).stderr
+    assert into.sql("SELECT max(price) FROM t") == "120.5\n"

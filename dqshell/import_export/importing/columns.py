@@ -12,6 +12,7 @@ JSON has no header: its objects name their columns, and the first ones those of 
 
 from __future__ import annotations
 
+import reprlib
 from collections.abc import Iterator, Sequence
 from copy import copy
 from itertools import islice
@@ -30,7 +31,7 @@ from .plan import DETECTED, ImportPlan
 from .reading import open_records
 from .records import Record, Records
 from .source import ImportSource
-from .table import TargetTable, check_number, column_names, column_types, create_table
+from .table import ColumnTypes, TargetTable, check_number, column_names, column_types, create_table, is_number
 
 Columns = list[tuple[str, str]]  # names and declared types
 
@@ -129,7 +130,7 @@ class ColumnChoice:
         """Create the table. With `by_record`, the names come from a record, which the next run must skip."""
         check_number(len(names))
         names, _ = column_names(names)
-        types = self._types(len(names), source, by_record or self._plan.header)
+        types, obstacles = self._types(len(names), source, by_record or self._plan.header)
         statement = create_table(self._table.sql, names, types)
         if by_record:
             self._loading.create_table(statement)
@@ -140,19 +141,38 @@ class ColumnChoice:
         if self._plan.types == DETECTED and "TEXT" in types and not source.path:
             columns += ", all TEXT, because a pipe cannot be read ahead (for numbers, use --types numeric)"
         self._console.notice(f"the table {self._plan.table} was created, with {columns}")
-        if self._plan.types == DETECTED and not set(types) <= {"TEXT", ""}:
+        if obstacles:
+            self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
+        elif self._plan.types == DETECTED and not set(types) <= {"TEXT", ""}:
             self._console.notice("the types are guessed; to keep digits as texts, use --types text")
         return list(zip(names, types, strict=True))
 
-    def _types(self, width: int, source: ImportSource, has_header: bool) -> list[str]:
+    def _explain_texts(self, obstacles: dict[str, str]) -> None:
+        """Say why these columns of numbers are TEXT, in which max() and > give answers that few would expect."""
+        notice = self._console.notice
+        for name, value in islice(obstacles.items(), _FEW):
+            reason = "would change as a number" if is_number(value) else "is not a number"
+            notice(f"the column {name} is TEXT, because {reprlib.repr(value)} {reason}")
+        if len(obstacles) > _FEW:
+            notice(f"{len(obstacles)} columns in all are TEXT for such reasons")
+        notice("TEXT is compared letter by letter, so '9' is greater than '10'")
+        if any(map(is_number, obstacles.values())):
+            notice(
+                "for numbers, drop the table and use the import subcommand with --types numeric, "
+                "which converts such values in all columns"
+            )
+        if not all(map(is_number, obstacles.values())):
+            notice("if a text stands for NULL, drop the table and use the import subcommand with --null TEXT")
+
+    def _types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
         """Return the types for the columns of a new table. To detect them, the file is read once in advance."""
         plan = self._plan
         if not plan.form.has_only_texts:
-            return [""] * width  # without a type, numbers stay numbers
+            return ColumnTypes([""] * width, {})  # without a type, numbers stay numbers
         if plan.types == "numeric":
-            return ["NUMERIC"] * width
+            return ColumnTypes(["NUMERIC"] * width, {})
         if plan.types != DETECTED or not source.path:  # a pipe can be read only once
-            return ["TEXT"] * width
+            return ColumnTypes(["TEXT"] * width, {})
         has_gaps = plan.form.has_gaps and plan.null is None and not has_mark(source.path, EXACT)
         known_width = 0 if has_header else width
         with ImportSource.open(source.path) as again:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice
 from math import isfinite
+from typing import NamedTuple
 
 from ...driver import Session, Value
 from ...driver.bulk.batch import MAX_PARAMS
@@ -131,11 +133,24 @@ _TYPES = {
     frozenset((_WHOLE, _FRACTION)): "REAL",
     frozenset((_INTEGER, _FRACTION)): "NUMERIC",
 }
+_NUMBER = re.compile(r" *[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)? *")
+
+
+def is_number(text: str) -> bool:
+    """Whether a numeric column would store this text as a number."""
+    return _NUMBER.fullmatch(text) is not None
+
+
+class ColumnTypes(NamedTuple):
+    """The types for the columns of a new table."""
+
+    types: list[str]
+    obstacles: dict[int, str]  # by the place of each column that mostly has numbers, a value that makes it TEXT
 
 
 def column_types(
     records: Records, width: int, null: str | None, seen: Callable[[int], object], has_gaps: bool = False
-) -> list[str]:
+) -> ColumnTypes:
     """INTEGER, REAL or NUMERIC for each column whose values are all numbers as SQLite writes them, otherwise TEXT.
 
     So every value reads back as it is in the file. `null`: the text that means NULL. NULLs and records of another width
@@ -144,21 +159,34 @@ def column_types(
     With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
     """
     count = 0
-    columns: list[set[str]] = [set() for _ in range(width)]
+    columns: list[dict[str, str]] = [{} for _ in range(width)]  # the notations in each, with an example
+    obstacles = {}
     for fields in _fields(records, width):
         raise_if_interrupted()
         has_gaps = has_gaps and None not in fields
         for place, notations in enumerate(columns):
             if _NONE not in notations:
                 texts = [field for field in fields[place::width] if field is not None and field != null]
+                had_numbers = bool(notations.keys() - {_EMPTY})
                 notations |= _notations(texts)
+                if _NONE in notations and (had_numbers or _are_mostly_numbers(texts)):
+                    obstacles[place] = notations[_NONE]
         if all(_NONE in notations for notations in columns):
             break
         count += len(fields) // width
         seen(count)
-    if has_gaps:
-        columns = [notations - {_EMPTY} for notations in columns]
-    return [_TYPES.get(frozenset(notations), "TEXT") for notations in columns]
+    types = []
+    for place, notations in enumerate(columns):
+        if has_gaps:
+            notations.pop(_EMPTY, None)
+        types.append(_TYPES.get(frozenset(notations), "TEXT"))
+        if types[-1] == "TEXT" and len(notations) > 1 and _NONE not in notations:
+            obstacles[place] = "" if _EMPTY in notations else notations[_WHOLE]  # no type keeps both 1 and 1.0
+    return ColumnTypes(types, obstacles)
+
+
+def _are_mostly_numbers(texts: Sequence[str]) -> bool:
+    return 2 * sum(map(is_number, texts)) > len(texts) - texts.count("")
 
 
 def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
@@ -181,17 +209,17 @@ def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
         yield flat
 
 
-def _notations(texts: Sequence[str]) -> set[str]:
-    """Return the notations of these texts. After the first that is no number, the others do not matter."""
+def _notations(texts: Sequence[str]) -> dict[str, str]:
+    """Return the notations of these texts, each with an example. After one that is no number, no others matter."""
     try:
         # The usual case, without a loop in Python. Up to 18 digits always fit into 64 bits.
         if list(map(str, map(int, texts))) == texts and max(map(len, texts), default=0) < 19:
-            return {_INTEGER} if texts else set()
+            return {_INTEGER: texts[0]} if texts else {}
     except ValueError:
         pass
-    notations = set()
+    notations = {}
     for text in texts:
-        notations.add(_notation(text))
+        notations[_notation(text)] = text
         if _NONE in notations:
             break
     return notations

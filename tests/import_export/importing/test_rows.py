@@ -65,7 +65,7 @@ def test_values_are_sent_exactly_as_they_are(rows: list[tuple[Any, ...]], most: 
     st.lists(st.tuples(INTEGERS | st.none(), REALS, TEXTS, INTEGERS | st.sampled_from([0.5, 2.25])), max_size=12),
 )
 def test_numbers_are_known_in_a_whole_file(rows: list[tuple[Any, ...]]) -> None:
-    types = column_types(records(rows, quotes=False), 4, None, lambda _: None)
+    types = column_types(records(rows, quotes=False), 4, None, lambda _: None).types
     assert types[0] == ("INTEGER" if any(row[0] is not None for row in rows) else "TEXT")
     assert types[1] == ("REAL" if rows and all(repr(row[1]) != "-0.0" for row in rows) else "TEXT")
     kinds = {type(row[3]) for row in rows}
@@ -90,8 +90,8 @@ def test_what_would_not_read_back_is_text() -> None:
     ):
         for others in ([], ["1"], ["0.5"]):
             column = [[value] for value in [*others, text]]
-            assert column_types(records(column, quotes=False), 1, None, lambda _: None) == ["TEXT"], (text, others)
-    assert column_types(records([["1"], ["1.0"]], quotes=False), 1, None, lambda _: None) == ["TEXT"]
+            assert column_types(records(column, quotes=False), 1, None, lambda _: None).types == ["TEXT"], column
+    assert column_types(records([["1"], ["1.0"]], quotes=False), 1, None, lambda _: None).types == ["TEXT"]
 
 
 def test_a_text_among_numbers_changes_no_other_column() -> None:
