@@ -165,8 +165,7 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
     preferences = shell.console.preferences
     settings: dict[str, Setting | None] = {known: preferences[known] for known in SHELL if known not in ONLY_IN_FILE}
     settings["exactly_once"] = shell.session.exactly_once
-    idle = shell.session.limits.idle
-    settings["idle_timeout"] = None if idle is None else f"{idle:g}"
+    settings["idle_timeout"] = shell.session.limits.idle
     if name in ONLY_IN_FILE:
         raise InterfaceError(f"{name} can only be set in the configuration file", advice="See .help settings.")
     if name is not None and name not in settings:
@@ -186,6 +185,8 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
 def _setting_in_words(value: Setting | None) -> str:
     if isinstance(value, bool):
         return on_or_off(value)
+    if isinstance(value, float):
+        return f"{value:g}"
     return "" if value is None else str(value)
 
 
