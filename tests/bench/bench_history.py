@@ -50,7 +50,8 @@ def build(path: Path, size: int) -> None:
             statement = (
                 f"INSERT INTO kine(name, value) VALUES ('/registry/leases/{number % 5000}', hex(randomblob(1450)))"
             )
-        commands.append(database.run(statement) or b"")
+        if command := database.run(statement):  # a small database lacks some of the rows to delete
+            commands.append(command)
     home.write(2, commands)
     database.connection.close()
     for left in path.glob("kine*"):
