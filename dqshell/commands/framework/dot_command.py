@@ -22,7 +22,7 @@ from ...sql.switches import RunOptions
 from ...system.progress import ignore
 from ...system.shell_command import shell_command
 from .catalog import COMMANDS as PROGRAM_COMMANDS
-from .options import dot_option
+from .options import VERBS, dot_option
 from .parsing import Values, given_options, long
 from .words import split_words
 
@@ -231,6 +231,9 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
         command, help = shell_command("dqshell", name), shell_command("dqshell", name, "--help")
         advice = f"Type it in a shell; {help} explains it.{_NEARER.get(name, '')}"
         raise InterfaceError(f".{name} is not a command of the prompt, but `{command}` is one", advice=advice)
+    if not found and name.upper() in VERBS:
+        advice = f"{name.upper()} is SQL. Type it without the dot, and end it with a semicolon."
+        raise InterfaceError(f".{name} is not a command", advice=advice)
     near = found or difflib.get_close_matches(name, commands, n=3)
     hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
     what = "is short for several commands" if found else "is not a command"
