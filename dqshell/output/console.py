@@ -234,6 +234,14 @@ class Console(Listener):
         self.pass_on()
         self.environment.deliver()
 
+    @property
+    def has_footer(self) -> bool:
+        """Whether `summary` writes a line below each result, which includes the time."""
+        return False
+
+    def edited(self, text: str) -> None:
+        """Take note of input that the user wrote in an editor. A prompt adds it to its history."""
+
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
         """Tell a user at a prompt what a statement did, after its result."""
 

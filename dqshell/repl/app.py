@@ -14,6 +14,7 @@ from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.other_shells import from_mysql
+from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ..output.recent import RecentStatement
@@ -41,6 +42,7 @@ _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
 # In psql, these mean the unfinished statement. Here they would run the one before it again.
 _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
 _SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
+_SCHEMA_COMMANDS_OF_PSQL = r"\e \edit \copy \i \include \ir \include_relative \d \dt".split()
 
 _LOOK = 0.2  # seconds between two looks at a query that delays the end
 _WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
@@ -62,6 +64,9 @@ class Prompt:
         self._is_outcome_unknown = False  # whether the outcome of the last statement is unknown
         self._has_come_back = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
         self._is_working = False  # whether input is being run
+        self._is_private = False  # whether that input stays out of the history, as after a leading space
+        self._private_sql: str | None = None  # the last statement that such input has run
+        console.on_edited = self._add_edited_to_history
         self._is_plain = input is None and console.environment.is_dumb
         self._editor: Editor | PlainEditor
         if self._is_plain:
@@ -232,9 +237,20 @@ class Prompt:
                 self._unfinished = f"{statement}\n"
         if is_quit(text):
             return False
+        self._is_private = text.startswith(" ")
+        before = self._last_done()
         self._run_typed(text)
+        if self._is_private and self._last_done() != before:
+            self._private_sql = last_statement(self._interpreter)
         self._has_come_back = False
         return True
+
+    def _add_edited_to_history(self, text: str) -> None:
+        """Add what `.edit` is about to run, unless it was made from a statement that the user has kept out."""
+        if last_statement(self._interpreter) == self._private_sql:
+            self._is_private = True
+        if not self._is_private:
+            self._editor.add_to_history(text.strip())
 
     def _run_typed(self, text: str) -> None:
         """Run input, or what a word of another shell stands for."""
@@ -244,7 +260,8 @@ class Prompt:
             self._console.error(error)
         elif asks_for_help(text):
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
-            self._run(" ".join([".help", *topic]))
+            command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
+            self._run(" ".join([command, *topic]))
         else:
             self._run(text)
 
@@ -278,6 +295,8 @@ class Prompt:
 
     def _may_change_schema(self, item: Item) -> bool:
         if isinstance(item, DotCommand):
+            if item.text.split()[0] in _SCHEMA_COMMANDS_OF_PSQL:
+                return True
             command = self._dot_command(item.text)
             return command is not None and command.name in _SCHEMA_COMMANDS
         return next(tokens(item.text), "") in _SCHEMA_VERBS

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -50,6 +51,7 @@ class PromptConsole(Console):
         self.waits = ""
         self.news: list[str] = []
         self.changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self.on_edited: Callable[[str], None] | None = None
         self._pager: Pager | None = None  # for the current result
         self._shows_table = False  # whether that result is a table
         self._elsewhere = ""  # what a statement did, if its result is not on the screen
@@ -163,8 +165,16 @@ class PromptConsole(Console):
         else:
             super().tell(level, message, shown)
 
+    @property
+    def has_footer(self) -> bool:
+        return self.settings.mode in _MODES_FOR_PEOPLE and self.on_terminal
+
+    def edited(self, text: str) -> None:
+        if self.on_edited is not None:
+            self.on_edited(text)
+
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
-        if self.settings.mode in _MODES_FOR_PEOPLE and self.on_terminal:
+        if self.has_footer:
             self._write_footer(done, in_transaction)
         elif self._output_file is not None and not self.on_terminal:
             if done.statement.reads:

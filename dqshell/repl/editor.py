@@ -78,6 +78,9 @@ class PlainEditor:
     def discard_typed(self) -> None:
         """The terminal has done it."""
 
+    def add_to_history(self, text: str) -> None:
+        """There is no history."""
+
 
 class Editor:
     """Edits the input with prompt_toolkit. By default, `input` and `output` are the terminal.
@@ -179,6 +182,9 @@ class Editor:
     def discard_typed(self) -> None:
         """Discard what was typed or pasted after an interrupt, as terminals do."""
         clear_typeahead(self.app.input)
+
+    def add_to_history(self, text: str) -> None:
+        self._session.history.append_string(text)
 
     # Appearance.
 

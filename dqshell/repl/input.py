@@ -81,9 +81,9 @@ def is_quit(text: str) -> bool:
 
 
 def asks_for_help(text: str) -> bool:
-    """Whether this shows the help of other shells, perhaps about one command."""
+    """Whether this shows the help of other shells, perhaps about a command or a statement."""
     words = _bare(text).split()
-    return len(words) in (1, 2) and words[0] in _HELP and "\n" not in text.strip()
+    return bool(words) and words[0] in _HELP and "\n" not in text.strip()
 
 
 def _bare(text: str) -> str:

@@ -39,4 +39,7 @@ class RunOptions:
         if self.changes:
             console.line(f"changes: {self._last}   total_changes: {self._total}")
         if self.timer:
-            console.say(f"Run Time: real {done.lasted():.3f}")
+            done.ended()
+            # The footer has the same time, unless more rows came long after the first ones.
+            if done.went_on or not console.has_footer:
+                console.say(f"Run Time: real {done.lasted():.3f}")

@@ -23,18 +23,24 @@ _command = partial(dot_command, "Program")
 def _help(shell: Shell, name: str | None = None) -> None:
     """Explain a command or a topic.
 
+    For SQL, it names the page of SQLite's manual.
+
     Examples:
       .help
       .help keys
+      .help insert
       .help mode
     """
     from .help_topics import first_page, topic_page, topics
+    from .sql_help import sql_help
 
     commands, width = shell.commands, shell.console.environment.width
     if name is None:
         lines = first_page(commands, width)
     elif found := topics(commands).keys() & {name.lower(), f"{name.lower()}s"}:
         lines = topic_page(found.pop(), commands, width)
+    elif name.lower() not in commands and (about_sql := sql_help(name.split())):
+        lines = about_sql
     else:
         lines = dot_explanation(named(commands, name), width)
     for line in lines:
@@ -103,6 +109,7 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
         shell.console.notice("nothing was changed, and nothing was run")
         return None
     shell.console.line(edited.rstrip())
+    shell.console.edited(edited)
     return shell.run(edited)
 
 

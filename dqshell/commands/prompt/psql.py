@@ -20,6 +20,7 @@ from ..framework.words import on_or_off
 from .other_shells import columns_query
 from .psql_words import path_of, plain, psql_words, schema_and_name
 from .queries import last_statement
+from .sql_help import MANUAL
 
 _HELP = ".help backslash lists psql's commands that work."
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
@@ -63,7 +64,7 @@ def _dot(name: str, shell: Shell, *words: str) -> bool:
     return shell.commands[name].run(shell, words)
 
 
-_command("? h help", "[TOPIC]", offline=True)(partial(_dot, "help"))
+_command("?", "[TOPIC]", offline=True)(partial(_dot, "help"))
 _command("!", "LINE", offline=True)(partial(_dot, "shell"))
 _command("conninfo", offline=True)(partial(_dot, "show"))
 _command("e edit")(partial(_dot, "edit"))
@@ -71,6 +72,19 @@ _command("l list", offline=True)(partial(_dot, "databases"))
 _command("q quit", "[CODE]", offline=True)(partial(_dot, "quit"))
 _command("r reset", offline=True)(lambda shell: None)  # only the prompt can have an unfinished statement to discard
 _command("s", "[N]", offline=True)(partial(_dot, "last"))
+
+
+@_command("h help", "[WORD...]", offline=True)
+def _help(shell: Shell, *words: str) -> None:
+    if not words:
+        _dot("help", shell)
+        return
+    topic = " ".join(words)
+    try:
+        _dot("help", shell, topic)
+    except InterfaceError:  # the user means SQL, so a dot-command with a similar name would be no help
+        advice = f"dqlite runs SQLite's SQL: see {MANUAL}\n  .help lists the commands."
+        raise InterfaceError(f"there is no help on {topic!r}", advice=advice) from None
 
 
 @_command("c connect", "[DATABASE]", sets=True)
@@ -247,7 +261,10 @@ def _tell(shell: Shell, message: str) -> None:
 @_command("timing", "[on|off]", sets=True)
 def _timing(shell: Shell, flag: str = "") -> None:
     shell.options.timer = on_off(flag) if flag else not shell.options.timer
-    _tell(shell, f"timing is {on_or_off(shell.options.timer)}; the line below each result has the time in any case")
+    message = f"timing is {on_or_off(shell.options.timer)}"
+    if shell.console.has_footer:
+        message += "; the line below each result has the time in any case"
+    _tell(shell, message)
 
 
 @_command("x", "[on|off|auto]", sets=True)
