@@ -89,6 +89,8 @@ class Etcd:
             return
         try:
             context = ssl.create_default_context(cafile=ca)
+            # The defaults depend on the version of Python. Those of 3.13 refuse an authority without a key usage.
+            context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
             if cert:
                 context.load_cert_chain(cert, key, password="")
         except OSError as error:
