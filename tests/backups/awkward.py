@@ -62,7 +62,7 @@ FEATURES = [
     CREATE TRIGGER log AFTER INSERT ON main.log BEGIN INSERT INTO log VALUES ('again'); END;
     CREATE TRIGGER adding INSTEAD OF INSERT ON entries BEGIN SELECT RAISE(FAIL, 'no'); END;
     INSERT INTO log VALUES (1)""",
-    "ANALYZE",
+    "ANALYZE; DROP TABLE IF EXISTS sqlite_stat4",  # only some builds make it, and `restore` says that it is left out
     "VACUUM",
 ]
 

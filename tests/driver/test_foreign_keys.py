@@ -181,8 +181,13 @@ def test_a_session_is_told_that_foreign_keys_stay_off(program):
     assert len(notices(program)) == 1
 
 
-@pytest.mark.parametrize("argument", "0 1 2 256 -1 +1 01 on off yes no true false full nonsense 1.5 0.5".split())
+@pytest.mark.parametrize("argument", "0 1 2 257 -1 +1 01 on off yes no true false full nonsense 1.5 0.5".split())
 def test_an_argument_is_read_as_sqlite_reads_it(argument):
     with closing(sqlite3.connect(":memory:")) as connection:
         connection.execute(f"PRAGMA foreign_keys={argument}")
         assert connection.execute("PRAGMA foreign_keys").fetchall() == [(turns_on(argument),)]
+
+
+def test_only_one_byte_of_a_number_counts():
+    # As in SQLite 3.40. Python's own SQLite cannot be the referee here, because 3.54 reads the whole number.
+    assert not turns_on("256")
