@@ -186,7 +186,7 @@ def advises_no_transfer_against_a_lock(sim):
 def refuses_a_deletion_under_a_newer_leader(sim):
     with sim.network.connect(N1) as leader:
         try:
-            check_members(Statement("PRAGMA delete_database"), leader, NEWEST, sim.network)
+            check_members(Statement("PRAGMA delete_database"), leader, NEWEST, sim.network, sim.told)
         except EndangersServer:
             return True
     return False
