@@ -124,7 +124,8 @@ def _check_sandbox(call: Call) -> Finding:
         with socket.socket() as probe:
             probe.bind((HOST, 0))
             port = probe.getsockname()[1]
-        Sandbox.private(1, port=port).down()
+        # Any local user can reach that port, so a node that runs as root must demand a certificate.
+        Sandbox.private(1, port=port, tls=os.geteuid() == 0).down()
     except Interrupted:
         raise
     except Error as error:
