@@ -149,6 +149,7 @@ def explain_as_json(error: Error, place: Place | None = None) -> str:
             "resume_from": place.resume or None,
             "advice": error.advice or None,
             "report": list(getattr(error, "report", ())),
+            "may_still_arrive": error.may_still_arrive,
         }
     )
 

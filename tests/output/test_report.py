@@ -104,6 +104,7 @@ def test_a_program_gets_the_same_keys_always() -> None:
         "resume_from": 2,
         "advice": NotLeader.advice,
         "report": [],
+        "may_still_arrive": False,
     }
     bare = json.loads(explain_as_json(NoLeader("nobody", ["a: refused"])))
     assert bare.keys() == found.keys()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from contextlib import suppress
 
@@ -10,6 +11,7 @@ import pytest
 from dqshell import errors
 from dqshell.driver import SPARE, VOTER, ServerInfo
 from dqshell.errors import Error
+from dqshell.output.report import explain_as_json
 from dqshell.sql.advice import for_a_script
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
@@ -183,6 +185,7 @@ def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim,
     sim.fail(INSERT, CRASH)
     error = failure(session, INSERT)
     assert (error.may_still_arrive, f"--away-from {N1}" in error.advice) == (is_relayed, is_relayed)
+    assert json.loads(explain_as_json(error)).popitem() == ("may_still_arrive", is_relayed)
 
 
 @pytest.mark.parametrize("error", [errors.TransactionLost("lost"), errors.interrupted("lost")])
