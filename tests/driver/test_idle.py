@@ -245,3 +245,11 @@ def test_each_process_has_one_watch_for_each_database(fresh_cluster: ClusterFact
             session.run("CREATE TABLE ballast AS SELECT zeroblob(2e6)")
     printed = subprocess.check_output([sys.executable, "-c", _MANY_READERS, node], text=True, timeout=LIMIT)
     assert printed.split() == ["1", "2", "1", "True"]
+
+
+def test_a_reader_begins_again_while_another_has_the_lock(session: Session, other: Session, notices: Notices) -> None:
+    other.run("BEGIN IMMEDIATE")
+    session.run("BEGIN")
+    session.run("SELECT n FROM t")
+    wait_for_rollback(notices)
+    assert session.run("SELECT n FROM t").fetchall() == [(1,)]

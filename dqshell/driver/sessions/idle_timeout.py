@@ -176,7 +176,8 @@ class IdleTransaction:
         transaction = self._state.transaction
         if transaction.only_reads:
             version = connection.query(_VERSION).fetchall()
-            connection.exec("; ".join([ROLLBACK, *transaction.openers]))
+            for sql in ROLLBACK, *transaction.openers:  # in one request, the second would wait for another writer
+                connection.exec(sql)
             self._version = version
             transaction.gave_up_snapshot()
             self._state.declared.rolled_back()  # a write that failed may have got its triggers
