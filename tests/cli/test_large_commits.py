@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.sessions import large_commits
-from dqshell.errors import Error, IntegrityError, ProgrammingError
+from dqshell.errors import Busy, Error, IntegrityError, ProgrammingError
 from tests.aftermath.check import check, newest_snapshot, on_leader
 from tests.aftermath.client import TRANSFER, Client
 from tests.cli.program import within
@@ -293,3 +293,28 @@ def test_only_the_transaction_itself_makes_its_commit_large(
                 assert ("may be large" in caplog.text) == (size > 1), script
                 assert other.run("SELECT count(*) - 1 FROM t").fetchall() == [(before,)]
             session.run("DELETE FROM t")
+
+
+@pytest.mark.parametrize("exactly_once", [False, True])
+def test_no_way_to_begin_waits_for_a_writer_beyond_the_limit(
+    cluster: Sandbox, database: str, exactly_once: bool
+) -> None:
+    insert = "INSERT INTO t VALUES (1)"
+    with (
+        Session(cluster.addresses, database, create=True) as other,
+        Session(cluster.addresses, database, exactly_once=exactly_once, limits=Limits(busy=0, statement=30)) as session,
+    ):
+        other.run("CREATE TABLE t (b)")
+        session.run(insert)
+        other.run("BEGIN IMMEDIATE")
+        for *first, last in ["BEGIN IMMEDIATE"], [insert], ["DROP TABLE t"], ["BEGIN", insert], ["SAVEPOINT a", insert]:
+            for sql in first:
+                session.run(sql)
+            with pytest.raises(Busy):
+                session.run(last)
+            if session.transaction.in_progress:
+                session.run("ROLLBACK")
+        other.run("ROLLBACK")
+        for begin in "begin exclusive; -- a", "BEGIN IMMEDIATE /* open":
+            session.run(begin)
+            session.run("COMMIT")

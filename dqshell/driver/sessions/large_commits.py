@@ -7,7 +7,8 @@ The size must be known beforehand, because a node that has lost the leadership a
 same request as each COMMIT. It lets a small commit through. It stops a large one, whose COMMIT is then sent by itself.
 
 That check compares with the size at the beginning of the transaction. Asking for it would cost a round trip each time.
-So the request that begins a transaction has a check, too, which stops it only if the size that we know is out of date.
+So a first check travels with the beginning, and fails only if the size that we know is out of date. It may share a
+request only once we have the write lock: any second statement of a request waits for another writer, without a limit.
 
 A reader on a second connection would prevent the flaw. But it also prevents the checkpoint, and the readers of several
 clients together make the node crash (DIES_OF_READERS).
@@ -22,6 +23,7 @@ from functools import partial
 from typing import TypeVar
 
 from ...errors import (
+    Busy,
     DatabaseError,
     Error,
     LeadershipLost,
@@ -35,11 +37,12 @@ from ...errors import (
     StoppedByServer,
     TimedOut,
 )
-from ...sqltext.statement import COMMIT
+from ...sqltext.statement import COMMIT, ROLLBACK
+from ...sqltext.tokens import terminated
 from ...system.interrupts import MOMENT
 from ...system.log import Logger
 from ...system.shell_command import shell_command
-from ...wire.messages import VOTER, Result, ServerInfo
+from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
 from ...wire.values import Params
 from ..node.connection import Connection, Meanwhile, Unsent
 from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
@@ -136,24 +139,60 @@ class LargeCommits:
         self.rewrites = self._was_measured = False
 
     def begin(self, connection: Connection, before: str, send: Callable[[str], _T]) -> _T:
-        """Send the first statement of a transaction, so that earlier work, also that of others, does not count for it.
+        """Send a statement in a transaction of its own, for which earlier work, also that of others, must not count.
 
         `send` gets the SQL that goes before the statement. Both `before` and the statement run only once.
         """
-        if not self.are_dangerous:
-            return send(before)
-        has_more_rows = f"total_changes() >= {self._rows_before + _TOLERATED_ROWS}"
-        has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {_TOLERATED_PAGES}"
         self._bytes_before = connection.bytes_sent
         try:
-            return send(f"{before}SELECT ({_FAIL}) {_COUNTS} WHERE {has_more_rows} OR {has_other_size}; ")
+            return send(f"{before}{self._first_check()}; ")
         except ProgrammingError as error:
-            measured = re.fullmatch(_FAILED, error.reason)
-            if measured is None:
+            if not self._take_numbers(error):
                 raise
-        self._rows_before, self._pages_before = map(int, measured.groups())
         self._bytes_before = connection.bytes_sent
         return send("")
+
+    def begin_with_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
+        """The same for BEGIN IMMEDIATE."""
+        self._bytes_before = connection.bytes_sent
+        try:
+            return connection.exec(terminated(begin) + self._first_check(), reply_timeout=limit)
+        except DatabaseError as error:
+            if self._take_numbers(error):
+                return Result(0, 0)
+            if not connection.closed and not isinstance(error, Busy):
+                with suppress(ProgrammingError):  # there is a transaction only if it was the check that failed
+                    connection.exec(ROLLBACK)
+            raise
+
+    def begin_without_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
+        """The same for a plain BEGIN or a SAVEPOINT. The check comes first, so that it takes no snapshot for them."""
+        check = self._first_check()
+        connection.foresee((ExecSql(0, check, ()), 0), (ExecSql(0, begin, ()), 0))
+        requests, self._bytes_before = connection.requests, connection.bytes_sent
+        try:
+            connection.exec(check, reply_timeout=limit)
+        except DatabaseError as error:
+            if connection.closed:
+                raise
+            self._take_numbers(error)
+        if connection.requests != requests:  # it was repeated after a checkpoint, and the answer to `begin` is gone
+            with suppress(ProgrammingError):
+                connection.exec(ROLLBACK, reply_timeout=limit)
+        return connection.exec(begin, reply_timeout=limit)
+
+    def _first_check(self) -> str:
+        """The query that fails if the numbers that we know are out of date."""
+        has_more_rows = f"total_changes() >= {self._rows_before + _TOLERATED_ROWS}"
+        has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {_TOLERATED_PAGES}"
+        return f"SELECT ({_FAIL}) {_COUNTS} WHERE {has_more_rows} OR {has_other_size}"
+
+    def _take_numbers(self, error: DatabaseError) -> bool:
+        """Returns whether the error is that of the first check."""
+        measured = re.fullmatch(_FAILED, error.reason)
+        if measured is not None:
+            self._rows_before, self._pages_before = map(int, measured.groups())
+        return measured is not None
 
     def begin_for_query(self, connection: Connection) -> None:
         """The same before a write that returns rows, whose request can hold no other SQL. Raises DatabaseError."""

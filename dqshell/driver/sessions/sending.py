@@ -296,16 +296,27 @@ class Sender:
         if statement.yields_rows:
             result = self._query(connection, params, limit, is_confirmed)
         else:
-            execute = partial(self._execute, connection, params, limit, then_commit=then_commit)
-            is_first = not state.transaction.is_open and (before or then_commit or statement.control in _OPENERS)
-            if is_first and not statement.deletes_database:
-                answer = state.commits.begin(connection, before, execute)
-            else:
-                answer = execute(before)
+            execute = self._execute if state.transaction.is_open else self._execute_first
+            answer = execute(connection, params, limit, before, then_commit)
             result = self._note_success(connection, answer)
         if statement.is_local and statement.pragma is not None:
             state.link.keep(statement, statement.pragma[0], state.transaction.is_open)
         return result
+
+    def _execute_first(
+        self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool
+    ) -> messages.Result:
+        """`_execute` outside a transaction. Whatever begins one goes through large_commits.py."""
+        commits, statement = self._state.commits, self.statement
+        execute = partial(self._execute, connection, params, limit, then_commit=then_commit)
+        begins = before or then_commit or statement.control in _OPENERS
+        if not (commits.are_dangerous and begins) or statement.deletes_database or (statement.control and params):
+            return execute(before)
+        if statement.control == BEGIN and statement.takes_write_lock:
+            return commits.begin_with_lock(connection, statement.sql, limit)
+        if statement.control in _OPENERS:
+            return commits.begin_without_lock(connection, statement.sql, limit)
+        return commits.begin(connection, before, execute)
 
     def _execute(
         self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool

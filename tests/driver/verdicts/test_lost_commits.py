@@ -314,3 +314,13 @@ def test_earlier_small_work_does_not_add_up(sim, sql):
     for each in [sql, sql, sql, "REPLACE INTO t VALUES (1)"] * 3:
         session.run(each)
     assert (N1, "COMMIT") not in sim.requests
+
+
+@pytest.mark.parametrize("is_in_checkpoint", [False, True])
+def test_a_transaction_begins_once_although_its_check_is_repeated(sim, is_in_checkpoint):
+    session = sim.session()
+    if is_in_checkpoint:
+        sim.fail("dqshell_measured", Fault(Failure(5, "checkpoint in progress")))
+    for sql in "SAVEPOINT a", INSERT, "RELEASE a":
+        session.run(sql)
+    assert (sim.rows, sim.is_locked, sim.count("SAVEPOINT")) == ([1], False, 1 + is_in_checkpoint)
