@@ -75,6 +75,7 @@ def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("dump") / "original.db"
     with sqlite3.connect(path) as database:
         database.executescript(SCHEMA)
+        database.execute("DROP TABLE IF EXISTS sqlite_stat4")  # conda's SQLite makes it, but not that of the nodes
     database.close()
     return path
 
