@@ -156,7 +156,9 @@ def test_the_leader_dies_while_somebody_reads(fresh_cluster: ClusterFactory, tmp
         terminal.prompt()
         old = leader_of(cluster)
         # From recent servers, the rows are stored while the reader waits. So any end might come before the kill.
-        begin_to_read(terminal, query=MANY.replace(" LIMIT 200000", ""))
+        # All stored rows must pass through the pager afterwards, so the node is made to produce them slowly.
+        endless = MANY.replace(" LIMIT 200000", " WHERE length(randomblob(20000))")
+        begin_to_read(terminal, query=endless)
         cluster.kill(old)
         go_to_the_end(terminal)
         terminal.expect("(incomplete: ")
