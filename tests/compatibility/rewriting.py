@@ -14,6 +14,15 @@ from .wording import Wording, texts_in
 
 PUBLIC = ("dqshell.driver", "dqshell.driver.transport", "dqshell.errors", "dqshell.sqlalchemy")
 LIBRARY_TESTS = re.compile(r"tests/(driver/.*|test_(alembic|applications|errors|pandas|readme|sqlalchemy)\.py)")
+# Private packages of the releases, and their folders of tests, with today's names.
+RENAMED = {
+    "copies": "backups",
+    "datadir": "recovery",
+    "files": "import_export",
+    "past": "history",
+    "products": "applications",
+    "storage": "data_directory",
+}
 
 _TODAY = "tests.compatibility.today"
 _PRIVATE_IMPORT = re.compile(r"\bfrom dqshell\.(?!(driver|driver\.transport|errors) import)")
@@ -56,6 +65,14 @@ class _Imports(ast.NodeTransformer):
         """Rewrite a path into the package."""
         if re.fullmatch(r"(ROOT|Path\(__file__\)[.\w]*) / 'dqshell'", ast.unparse(node)):
             node.right = ast.Constant("released")
+        return self.generic_visit(node)
+
+    def visit_Call(self, node: ast.Call) -> ast.AST:
+        """Rewrite the name of a private package's logger."""
+        match node:
+            case ast.Call(ast.Attribute(_, "at_level"), [_, ast.Constant(str()) as logger]):
+                if package := RENAMED.get(logger.value.removeprefix("dqshell.")):
+                    logger.value = f"dqshell.{package}"
         return self.generic_visit(node)
 
     def visit_Constant(self, node: ast.Constant) -> ast.Constant:

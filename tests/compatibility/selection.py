@@ -7,7 +7,7 @@ import re
 from importlib.util import resolve_name
 from pathlib import Path
 
-from .rewriting import LIBRARY_TESTS
+from .rewriting import LIBRARY_TESTS, RENAMED
 
 _LEFT_OUT = re.compile(
     r"tests/(bench|deb|partitions|peers|soak)/.*|.*/test_(campaign|counter|workload)\.py"  # slow, or need more
@@ -17,14 +17,6 @@ _LEFT_OUT = re.compile(
 _INCIDENTAL = re.compile(
     r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$|@pytest\.mark\.(slow|sampled|thorough)"
 )
-_RENAMED = {
-    "copies": "backups",
-    "datadir": "recovery",
-    "files": "import_export",
-    "past": "history",
-    "products": "applications",
-    "storage": "data_directory",
-}
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _UNFIT = "replaces a part of the program, or waits for the words of a message"
 
@@ -55,7 +47,7 @@ def unchanged_files(tree: Path, today: Path) -> set[str]:
 
 def _renamed(text: str) -> str:
     """A path or a line of code, with today's names for the folders of tests."""
-    return re.sub(r"(?<=\btests[./])\w+", lambda folder: _RENAMED.get(folder[0], folder[0]), text)
+    return re.sub(r"(?<=\btests[./])\w+", lambda folder: RENAMED.get(folder[0], folder[0]), text)
 
 
 def _substance(file: Path) -> list[str]:
