@@ -267,6 +267,8 @@ def test_incus_with_a_damaged_member_and_then_without_a_majority(incus: Incus) -
     said = operator.health_everywhere()
     assert not any("recover" in text for text in said.values())
     own.run(re.search("from the others.*Run: (.*)", said[own])[1])
+    # Until its next heartbeat, Incus may still list the emptied member as a voter.
+    operator.health_everywhere("3 voters, 3 online")
     incus.wait_for_voters(3)
     incus.check()
 
