@@ -429,7 +429,8 @@ def test_a_script_whose_output_is_full_can_be_resumed_as_its_error_says(servers,
     script = "\n".join(["INSERT INTO t VALUES (1);", around[0], query, around[1], "INSERT INTO t VALUES (20);\n"])
     code, [error] = to_a_full_disk(servers, table, script, *options)
     assert code == 1
-    assert error["message"] == Facts("no space left", "done before: statement")
+    # A short result may stay in the buffer, so it depends on the timing which statement notices the failure.
+    assert error["message"] == Facts("no space left", "done before")
     assert within("-s", servers, table, "--resume-from", str(error["resume_from"]), stdin=script.encode()).code == 0
     assert within("-s", servers, table, "SELECT sum(a) FROM t").stdout == ("521\n" if around[0] else "21\n")
 
