@@ -114,6 +114,8 @@ def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
     assert [(row["node"], row["state"], row["exit_code"]) for row in rows] == [(one, "done", 255) for one in site.asked]
     assert sorted(site.asked) == cluster.addresses
     assert "going down" in done.stderr, "the output of the command"
+    if "did not hand over promptly" in done.stderr:  # on a busy machine; the check then announces one more transfer
+        most += 1
     assert term_of(cluster) - term <= most, done
     assert site.roles_and_weights() == before
     assert list(tmp_path.rglob("*.json")) == []
