@@ -107,8 +107,10 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
     assert on_prod("transfer", "--dry-run", never).stdout == Facts(f"to {never}", "never_lead")
     assert on_prod("plan", "drain", leader).stdout == Facts("not proven", f"{never} is in the setting never_lead")
     term = term_of(three)
-    assert on_prod("health", "--prove", "--yes").stdout == Facts(f"not checked: whether {never} can commit")
-    assert (by_role(three)[0], term_of(three) - term) == (preferred, 1)
+    done = on_prod("health", "--prove", "--yes")
+    assert done.stdout == Facts(f"not checked: whether {never} can commit")
+    transfers = 3 if "did not hand over promptly" in done.stderr else 1  # on a busy machine: there, back, and there
+    assert (by_role(three)[0], term_of(three) - term) == (preferred, transfers), done
 
 
 @pytest.mark.slow

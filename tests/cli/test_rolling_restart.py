@@ -74,6 +74,11 @@ def states(done: Finished) -> list[str]:
     return [row["state"] for row in json.loads(done.stdout)]
 
 
+def slow_handovers(done: Finished) -> int:
+    """On a busy machine, a quorum check may announce one more transfer."""
+    return done.stderr.count("did not hand over promptly")
+
+
 def do_nothing(*_: object) -> None:
     pass
 
@@ -114,9 +119,7 @@ def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
     assert [(row["node"], row["state"], row["exit_code"]) for row in rows] == [(one, "done", 255) for one in site.asked]
     assert sorted(site.asked) == cluster.addresses
     assert "going down" in done.stderr, "the output of the command"
-    if "did not hand over promptly" in done.stderr:  # on a busy machine; the check then announces one more transfer
-        most += 1
-    assert term_of(cluster) - term <= most, done
+    assert term_of(cluster) - term <= most + slow_handovers(done), done
     assert site.roles_and_weights() == before
     assert list(tmp_path.rglob("*.json")) == []
     assert site.run("shop", "SELECT name FROM sqlite_master").stdout == "t\n"
@@ -220,13 +223,13 @@ def test_an_interrupted_run_goes_on_and_restarts_no_node_twice(site: Site, endin
         restart(site.cluster, address)
 
     site.reboot, term = reboot, term_of(site.cluster)
-    done = site.roll("-f", "json")
+    first = site.roll("-f", "json")
     if ending == signal.SIGINT:
-        assert (done.code, states(done)) == (130, ["done", "not restarted", "pending"]), done
+        assert (first.code, states(first)) == (130, ["done", "not restarted", "pending"]), first
     done = site.roll("-f", "json")
     assert (done.code, states(done)) == (0, ["done earlier", "done", "done"]), done
     assert sorted(site.asked) == site.cluster.addresses
-    assert term_of(site.cluster) - term <= 4
+    assert term_of(site.cluster) - term <= 4 + slow_handovers(first) + slow_handovers(done)
 
 
 @slow

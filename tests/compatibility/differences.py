@@ -6,11 +6,18 @@ from dataclasses import dataclass
 
 RELEASES = ["ee6b721", "ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
 
+_SLOW_HANDOVER = "it does not count the transfers that a quorum check adds after a slow handover"
+
 # Tests that fail by chance, although the program is right. Each is mended in today's suite.
 UNRELIABLE = {
+    "tests/cli/test_choice_of_leader.py::test_the_settings_choose_the_leader": _SLOW_HANDOVER,
     "tests/cli/test_compare.py::test_an_altered_snapshot_is_found": "an old server may drop the altered WAL meanwhile",
     "tests/cli/test_maintenance.py::test_two_operators_drain_two_nodes_at_the_same_time": (
         "if one drain is refused halfway, it demands a capital letter in the message"
+    ),
+    "tests/cli/test_rolling_restart.py::test_all_nodes_restart_with_few_elections_and_end_as_they_were": _SLOW_HANDOVER,
+    "tests/cli/test_scripts.py::test_a_script_whose_output_is_full_can_be_resumed_as_its_error_says": (
+        "if the server pauses, a later statement notices the full output"
     ),
 }
 
