@@ -11,8 +11,8 @@ from ..sqltext.quoting import quoted
 from ..sqltext.subquery import Subquery
 from .consistent_read import Reader
 
-# The comparison is the quickest way to skip numbers, which sort before all texts.
-_HAS_NUL = "({0} >= '' AND typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
+# Numbers sort before all texts, and blobs after them. These comparisons are quicker than typeof().
+_HAS_NUL = "({0} >= '' AND {0} < x'' AND instr({0}, char(0)) > 0)"
 _AS_BLOB = f"CASE WHEN {_HAS_NUL} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
