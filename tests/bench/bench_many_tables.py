@@ -15,9 +15,10 @@ from unittest.mock import patch
 
 from dqshell.backups import restore
 from dqshell.sandbox.local import Sandbox
-from tests.bench.big import cpu_time
+from tests.bench.big import compared, cpu_time
 from tests.cli.program import within
 
+TURNS = 3
 TABLE = """CREATE TABLE t{0}(id INTEGER PRIMARY KEY, name TEXT, note TEXT, ok BOOLEAN, at DATETIME);
     CREATE INDEX i{0} ON t{0}(name); INSERT INTO t{0}(name) VALUES ('a');"""
 
@@ -46,9 +47,11 @@ def main(*counts: str) -> None:
             make(below, count, 4000)
             make(above, count, 4200)
             cost(sandbox, below, in_batches=False)  # so that both have tables to drop
-            once, batches = cost(sandbox, below, in_batches=False), cost(sandbox, above, in_batches=True)
-        times = f"{batches:.1f} s, in one transaction {once:.1f} s"
-        print(f"{count} tables: {times}, ratio {batches / once:.2f}", flush=True)
+            once, batches = [], []
+            for _ in range(TURNS):
+                once.append(cost(sandbox, below, in_batches=False))
+                batches.append(cost(sandbox, above, in_batches=True))
+        print(f"{count} tables: {compared(batches, once, 'in one transaction')}", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Run the benchmarks that have a goal, and end with 1 if one is missed. Run it by `./dev bench --check [NAME...]`.
 
-It needs a quiet machine, and 80 to 110 minutes. No limit is in seconds. Each is a count, an amount of memory, or a
+It needs a quiet machine, and about 95 minutes. No limit is in seconds. Each is a count, an amount of memory, or a
 ratio to a baseline that the same run measures. The limits hold for the default sizes.
 """
 
@@ -77,9 +77,9 @@ GOALS = {
         *[("ten times the rows", "take", "<=", 10)] * 2,  # no worse than linear
         # A client that only receives the totals and the values. These are ceilings for ranking and decoding them.
         ("top of backlog, the tables", "ratio", "<=", 4.5),
-        ("top of backlog, the verdict", "ratio", "<=", 3.5),
+        ("top of backlog, the verdict", "ratio", "<=", 3.5 * NOISE),
         ("top of objects, the tables", "ratio", "<=", 3.5),
-        ("top of objects, the verdict", "ratio", "<=", 3.5),
+        ("top of objects, the verdict", "ratio", "<=", 3.2 * NOISE),
         # A bare client's longest INSERT. Ours also tests each key, and the longest of many writes varies much.
         ("restore of", "ratio", "<=", 2.5),
     ],
@@ -107,7 +107,7 @@ GOALS = {
     # The election. It takes about half a second here, so a fifth allows for two rounds of the search for the leader.
     "failover": [("from the kill", "ratio", "<=", 1.2)],
     # Bare transfers. We also hold the write lock and restart nodes, but no write may have to wait for a timeout.
-    "drain": [("the worst median", "ratio", "<=", 5), ("elections beyond", "allowed:", "<=", 0)],
+    "drain": [("the worst median", "ratio", "<=", 3.5), ("elections beyond", "allowed:", "<=", 0)],
 }
 
 
