@@ -51,13 +51,17 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "Settings were added, such as warn_long; this test allows no more.",
+        {"ee6b721": "test_every_setting_is_shown_with_its_origin"},
+        sometimes=True,  # `newest` leaves it out while its file is unchanged
+    ),
+    Difference(
         "Fields, settings and errors were missing. They were added after the others; these tests allow no more.",
         {
             "ec9dea1": """test_nodes_in_json_has_a_fixed_set_of_keys_for_every_node
                 test_nodes_in_other_formats_shows_the_same test_the_dot_commands_do_the_same_as_the_commands
                 test_a_cluster_that_is_well_exits_with_0
                 test_a_dry_run_and_a_run_without_yes_change_nothing""",
-            "45629e6": "test_every_setting_is_shown_with_its_origin",
             "e150fa5": "test_a_program_gets_an_object_for_each_directory test_every_class_of_a_failure_has_a_row",
             "d110a99": "test_the_tree_in_the_docstring_is_the_tree",
         },
