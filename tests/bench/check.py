@@ -79,7 +79,7 @@ GOALS = {
         ("top of backlog, the tables", "ratio", "<=", 4.5),
         ("top of backlog, the verdict", "ratio", "<=", 3.5 * NOISE),
         ("top of objects, the tables", "ratio", "<=", 3.5),
-        ("top of objects, the verdict", "ratio", "<=", 3.2 * NOISE),
+        ("top of objects, the verdict", "ratio", "<=", 3.5),
         # A bare client's longest INSERT. Ours also tests each key, and the longest of many writes varies much.
         ("restore of", "ratio", "<=", 2.5),
     ],
