@@ -430,7 +430,7 @@ def test_a_script_whose_output_is_full_can_be_resumed_as_its_error_says(servers,
     code, [error] = to_a_full_disk(servers, table, script, *options)
     assert code == 1
     # A short result may stay in the buffer, so it depends on the timing which statement notices the failure.
-    assert error["message"] == Facts("no space left", "done before")
+    assert error["message"] in [Facts("no space left", f"done before: {word}") for word in ("statement", "statements")]
     assert within("-s", servers, table, "--resume-from", str(error["resume_from"]), stdin=script.encode()).code == 0
     assert within("-s", servers, table, "SELECT sum(a) FROM t").stdout == ("521\n" if around[0] else "21\n")
 
