@@ -316,11 +316,11 @@ class _Copy:
         Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up.
         """
         follower = self._connection
-        detail = ""
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
             reason = "this node may have kept a commit that the others do not have"
             raise self._refusal(reason, "Restart it first.", NotSafeNow)
+        reason = "this node follows no leader that could rule that out"
         try:
             if address := leader_for(follower):
                 with self._network.connect(address) as leader:
@@ -334,9 +334,8 @@ class _Copy:
         except DatabaseError as error:
             if not may_ask_another(error):
                 raise
-            detail = f" ({error.message})"
-        reason = f"this node follows no leader that could rule that out{detail}"
-        raise self._refusal(reason, _OTHER_WAYS, NotSafeNow)
+            raise self._refusal(f"{reason} ({error.message})", _OTHER_WAYS, NotSafeNow) from None
+        raise self._refusal(reason, _OTHER_WAYS, Lags)
 
     def _check_with(self, leader: Connection) -> None:
         """Ask the leader whether DUMP is safe, and give the follower time to catch up if that matters."""

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from tests.partitions.sites import Site
 
 
-def states(site: Site, *options: str) -> dict[str, str]:
-    done = within("-s", site.servers, "--wait", "2", "--timeout", "1", "compare", "library", "-f", "json", *options)
+def states(site: Site, *options: str, wait: int = 2) -> dict[str, str]:
+    done = within("-s", site.servers, f"--wait={wait}", "--timeout=1", "compare", "library", "-f", "json", *options)
     assert done.code in (0, 1), done
     assert "delete" not in done.stderr.replace("created and deleted", ""), done
     return {one["node"]: one["state"] for one in json.loads(done.stdout)}
@@ -28,10 +28,25 @@ def test_a_node_whose_copy_grows_is_behind_and_nothing_is_written(site: Site) ->
     site.fill("library", 0)
     site.slow(c)
     site.fill("library")
-    assert states(site) == {b.address: "same", c.address: "behind"}
+    # While TCP resends what the link has dropped, the copy stands still for up to 2.5 s. The last look must be longer.
+    assert states(site, wait=9) == {b.address: "same", c.address: "behind"}
     assert within("-s", site.servers, "library", "PRAGMA schema_version").stdout == "1\n"
     site.heal()
     until(lambda: set(states(site).values()) == {"same"}, "C to catch up")
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.18.3")
+def test_a_node_that_loses_its_leader_just_before_the_copy_is_behind(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    leader, b, c = site.by_role()
+    site.fill("library", 0)
+    site.deafen(c)
+    site.fill("library", 0)
+    until(lambda: not site.named_leader(c), "C to lose its leader")
+    monkeypatch.setattr("dqshell.compare.comparison.leader_for", lambda _: leader.address)  # a moment earlier
+    assert states(site) == {b.address: "same", c.address: "behind"}
 
 
 @pytest.mark.slow
