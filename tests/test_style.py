@@ -14,7 +14,7 @@ PACKAGE = Path(__file__).parent.parent / "dqshell"
 
 MOST_DECISIONS = 20  # in one function; unlike ruff, this also counts `and`, `or` and conditional expressions
 FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "survives", "exit_code", "may_have_crashed"}
-FACTS_OF_ERRORS |= {"may_still_arrive", "asks_for_rollback"}
+FACTS_OF_ERRORS |= {"may_still_arrive", "may_still_run", "asks_for_rollback"}
 SEARCHES = {"startswith", "endswith", "partition", "split", "removeprefix", "replace", "lower"}
 MATCHES = {"find", "index", "count", "search", "match", "fullmatch", "findall"}
 

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
         survives: bool
         may_have_crashed: bool
         may_still_arrive: bool
+        may_still_run: bool
         asks_for_rollback: bool
 
 
@@ -82,6 +83,7 @@ class Error(Exception):
 
     `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
     `may_still_arrive`: the request may still take effect, because it may be on its way to a node that leads on.
+    `may_still_run`: the statement was interrupted before its answer, and the node may go on running it.
     `asks_for_rollback`: the advice is to end a lost transaction with ROLLBACK. Giving other advice resets this.
 
     If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
@@ -94,6 +96,7 @@ class Error(Exception):
     stays = False
     may_have_crashed = False
     may_still_arrive = False
+    may_still_run = False
     asks_for_rollback = False
     advice = ""
     meaning = ""

@@ -152,7 +152,7 @@ def interrupted(
     advice = TransactionLost.advice if loss else None
     error = Interrupted("interrupted", node=node, statement=statement, advice=advice).amended(detail=but)
     if runs:
-        error = error.amended(detail=GOES_ON)
+        error = error.amended(detail=GOES_ON, may_still_run=True)
     return error.amended(Effect.TRANSACTION_LOST, asks_for_rollback=True) if loss else error
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ..config.schema import FLAG
 from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE
-from ..errors import GOES_ON, Error, Interrupted
+from ..errors import Error, Interrupted
 from ..output.console import Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import Place
@@ -126,7 +126,7 @@ class PromptConsole(Console):
             with suppress(SeenEnough):
                 self._pager.write("(incomplete: leave the pager to see why)\n")
         error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
-        if isinstance(error, Interrupted) and error.details == (GOES_ON,) and self._session is not None:
+        if isinstance(error, Interrupted) and error.may_still_run and self._session is not None:
             error = _for_this_release(error, self._session)
         super().error(error, place)
 
@@ -212,6 +212,8 @@ class PromptConsole(Console):
 
 def _for_this_release(error: Interrupted, session: Session) -> Error:
     """Replace the general words about a statement that goes on by what this server does."""
+    if len(error.details) > 1:  # it has more to say than that
+        return error
     advice = error.advice
     if not is_discarding():  # or the background says it
         state = ", and answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""

@@ -46,7 +46,7 @@ def test_ctrl_c_leaves_only_a_commit_unknown(sim, script, sql, outcome, state):
     assert (type(error), error.exit_code, error.outcome) == (*expected, outcome)
     assert (error.node, error.statement, session.node, session.transaction.state) == (N1, sql, None, state)
     assert error.has_lost_transaction == (bool(script) and state is LOST)
-    assert (errors.GOES_ON in error.details) == (outcome is Outcome.NOT_APPLIED)
+    assert (errors.GOES_ON in error.details) == error.may_still_run == (outcome is Outcome.NOT_APPLIED)
     assert sim.rows == ([1] if outcome is Outcome.UNKNOWN else [])
     session.connect()
     assert sim.told.notices == [], "we have closed the connection ourselves"
