@@ -322,6 +322,8 @@ class Client:
         advice: str | None = _NO_TLS
         if isinstance(error, TimeoutError):
             causes = "the node is frozen, or the network loses large packets"
+            if seconds > 0.4:  # a little of the user's limit had passed before we began
+                seconds = round(seconds, 1)
             problem = f"no end of the handshake within {seconds:.3g} s: {causes}"
             advice = None
         elif isinstance(error, (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)):

@@ -314,9 +314,10 @@ def test_tls_to_a_port_that_answers_in_the_clear(shared: Pair) -> None:
 
 
 @pytest.mark.thorough
-def test_a_port_that_accepts_and_says_nothing(shared: Pair) -> None:
+@pytest.mark.parametrize("time_left", [1.0, 0.998])  # a busy machine dials a little later
+def test_a_port_that_accepts_and_says_nothing(shared: Pair, time_left: float) -> None:
     with listener(stays_silent) as address:
-        error = failure(address, Tls(*shared), limit=1.0)
+        error = failure(address, Tls(*shared), limit=time_left)
     assert (error.message, error.advice) == (Facts("TLS", "no end", "handshake", "1 s"), "")
 
 
