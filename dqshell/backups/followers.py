@@ -31,13 +31,14 @@ def leader_for(follower: Connection) -> str:
     """
     if address := follower.leader().address:
         return address
-    roles = {member.address: member.role for member in follower.cluster()}
+    members = follower.cluster()
+    roles = {member.address: member.role for member in members}
     if roles.get(follower.address) != STANDBY:
         return ""
     network = Network(min(follower.timeout, _STEP), follower.dial)
     for voter in (address for address, role in roles.items() if role == VOTER):
         try:
-            with network.connect(voter) as connection:
+            with network.connect_to_member(voter, members) as connection:
                 if address := connection.leader().address:
                     return address
         except (Interrupted, Abandoned):

@@ -19,7 +19,7 @@ from ..data_directory.damage import Damaged
 from ..data_directory.header import page_count, page_size
 from ..data_directory.pages import read_wal
 from ..data_directory.source import ByteSource
-from ..driver import STANDBY, VOTER, Connection
+from ..driver import STANDBY, VOTER, Connection, ServerInfo
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..history.btree import free_pages
@@ -102,14 +102,15 @@ class Comparison:
         self._progress = progress
         self._leader = connect()
         self._first_leader = self._leader.address
+        self._members: list[ServerInfo] = []
 
     def close(self) -> None:
         self._leader.close()
 
     def others(self) -> list[str]:
         """The addresses of all other nodes that have data."""
-        members = self._leader.cluster()
-        with_data = [member.address for member in members if member.role in (VOTER, STANDBY)]
+        self._members = self._leader.cluster()
+        with_data = [member.address for member in self._members if member.role in (VOTER, STANDBY)]
         return [address for address in with_data if address != self._first_leader]
 
     def compare(self, address: str) -> Compared:
@@ -217,7 +218,7 @@ class Comparison:
         Returns whether the node knows a leader. Raises _NotCopied.
         """
         with _errors_of_node():
-            connection = self._target.network.connect(address)
+            connection = self._target.network.connect_to_member(address, self._members)
         with connection:
             with _errors_of_node():
                 has_leader = bool(leader_for(connection))

@@ -113,6 +113,7 @@ class Report:
             self._context.console,
             wait_rule=once_led(STEP / 2),
             with_releases=True,
+            cluster=target.cluster,
         )
 
     @cached_property

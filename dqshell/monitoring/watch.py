@@ -55,7 +55,7 @@ def watch(console: Console, target: Target, interval: float, command: str | None
         if command is not None:
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
-        observer = Observer(stack.enter_context(reusing_connections(target, lifetime=inf)), console)
+        watcher = _Watcher(stack.enter_context(reusing_connections(target, lifetime=inf)), console)
         picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
         screen = None
         if is_screen:
@@ -63,7 +63,7 @@ def watch(console: Console, target: Target, interval: float, command: str | None
         while True:
             begun = monotonic()
             next_look = Deadline(interval)
-            view = observer.glance(max(interval, 1.0))
+            view = watcher.glance(max(interval, 1.0))
             if on_event is not None:
                 on_event.see(view, begun)
             events = list(seen.see(view, begun))
@@ -78,6 +78,31 @@ def watch(console: Console, target: Target, interval: float, command: str | None
                 is_over = wait(environment.stdout.fileno(), 0, next_look.left)
             if is_over:
                 return
+
+
+class _Watcher:
+    """Looks at a cluster for as long as it exists. A watch must outlast a recovery, after which a node that was kept
+    alone cannot always be told from a new one."""
+
+    def __init__(self, target: Target, console: Console) -> None:
+        self._target = target
+        self._console = console
+        self._observer = Observer(target, console)
+
+    def glance(self, seconds: float) -> View:
+        """The cluster; or the one at the named servers, if ours has no quorum and one of them has left it."""
+        view = self._observer.glance(seconds)
+        servers = self._target.cluster.servers
+        has_left = any(node.is_stranger and node.address in servers for node in view.nodes)
+        if view.majority_answers or not has_left:
+            return view
+        target = self._target.anew()
+        observer = Observer(target, self._console)
+        other = observer.glance(seconds)
+        if not target.cluster.members:  # no leader is confirmed, or the servers are of several clusters
+            return view
+        self._target, self._observer = target, observer
+        return other
 
 
 def _show_as_lines(console: Console, events: Iterable[ClusterEvent]) -> None:

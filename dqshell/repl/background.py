@@ -75,7 +75,7 @@ class Background:
             network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
             network.remembered = usual.remembered
             network.application = usual.application
-            view = probe.look(session.addresses, network)
+            view = probe.look(session.addresses, network, cluster=session.cluster)
             if not self._is_ended:
                 self.console.view = view
                 self.console.refresh()

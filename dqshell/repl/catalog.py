@@ -90,10 +90,11 @@ def fetch(session: Session) -> SchemaNames:
     """Read the catalog of a session's database on a new connection. Raises Error."""
     limits = Limits(session.limits.step, session.limits.step, statement=30.0)
     with Session(
-        session.addresses,
+        session.cluster,
         session.database,
         limits=limits,
         network=session.network,
+        same_cluster_only=True,
         readonly=True,
         databases=session.databases,
     ) as another:

@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import SPARE, VOTER, ServerInfo, Session
-from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.routing.cluster_cache import Databases, Remembered
 from dqshell.driver.routing.databases import exists, find
+from tests.driver.landscape import address
+from tests.driver.landscape import members as listed
 from tests.driver.nodes import leader_of
 
 if TYPE_CHECKING:
@@ -31,6 +33,31 @@ def test_names_are_remembered_for_each_cluster(tmp_path: Path) -> None:
     assert known.has("x y\n,", members("a.invalid:1", "b.invalid:1", "d.invalid:1")), "one member was replaced"
     assert not known.has("x y\n,", members("a.invalid:1", "d.invalid:1", "e.invalid:1"))
     assert Databases(path, ["usual"]).names(here) == ["usual", "x y\n,", "b\udcff"]
+
+
+def test_names_follow_a_cluster_until_all_its_members_are_replaced(tmp_path: Path) -> None:
+    known = Databases(str(tmp_path / "databases"))
+    remembered = Remembered(str(tmp_path / "members"), known)
+    known.add("app", listed("A b c"))
+    for words in "A b c d", "A c d", "A c d e", "A d e", "d e f":
+        remembered.note([address("d")], listed(words))
+    assert known.surely_there(listed("d e f g")) == ["app"]
+    assert known.names(listed("A")) == known.names(listed("A b' c'")) == []
+    remembered.end(listed("d e"))
+    assert known.names(listed("d e")) == []
+    known.add("app", listed("d e"))
+    assert known.surely_there(listed("d e")) == ["app"]
+
+
+def test_a_name_from_the_time_of_the_first_node_alone_must_be_checked_again_after_the_growth(tmp_path: Path) -> None:
+    known = Databases(str(tmp_path / "databases"))
+    known.add("app", listed("A"))
+    assert known.surely_there(listed("A")) == ["app"]
+    known.follow(listed("A b c"))
+    assert (known.has("app", listed("A b c")), known.perhaps_there(listed("A b c"))) == (False, ["app"])
+    assert known.names(listed("A")) == known.names(listed("A b' c'")) == [], "these are new clusters"
+    known.add("app", listed("A b c"))
+    assert (known.surely_there(listed("A b c")), known.perhaps_there(listed("A b c"))) == (["app"], [])
 
 
 def test_a_file_that_is_damaged_or_cannot_be_written_does_no_harm(tmp_path: Path) -> None:

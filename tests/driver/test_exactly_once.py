@@ -279,7 +279,7 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
 
     def settle(token: CommitToken, database: str) -> Fate:
         doubt = Doubt(token, "COMMIT", database, cluster.addresses, members)
-        return settle_later(doubt, [], Limits(), Network(), Notices())
+        return settle_later(doubt, cluster.addresses, Limits(), Network(), Notices(), are_named=True)
 
     if same == 0:
         with pytest.raises(Refused, match=f"ANOTHER cluster.*: dqshell sessions {database}"):

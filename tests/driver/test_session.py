@@ -288,10 +288,10 @@ def test_where_begin_is_refused_nothing_runs_without_it(cluster: Sandbox, sessio
         strict.connect()
         members = strict.members
         strict._state.drop("a test")
-        strict._state.link.members = [ServerInfo(id, f"n{id}.invalid:9001", VOTER) for id in (1, 2, 3)]
+        strict.cluster.members = [ServerInfo(member.id ^ 2, member.address, VOTER) for member in members]
         with pytest.raises(Refused, match="belongs to ANOTHER cluster"):
             strict.run("BEGIN")
-        strict._state.link.members = members  # as if they had been added again
+        strict.cluster.members = members  # as if they had been added again
         with pytest.raises(TransactionLost, match="did not begin"):
             strict.run("INSERT INTO t VALUES (1)")
     assert numbers(session) == []
@@ -458,32 +458,6 @@ def test_a_leader_that_goes_before_it_has_named_the_members_is_looked_for_again(
 def test_a_session_elsewhere_is_of_the_kind_that_this_one_is_now(session: Session, database: str) -> None:
     session.exactly_once = True
     assert session.elsewhere(f"{database}-other").exactly_once
-
-
-def test_a_leader_of_another_cluster_is_announced_or_refused_and_then_opens_nothing(
-    fresh_cluster: ClusterFactory, notices: Notices, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Some servers do not survive a second database."""
-    ours, another = fresh_cluster(1), fresh_cluster(1)
-    addresses = [*ours.addresses, *another.addresses]
-    with (
-        Session(ours.addresses, "db", listener=notices) as trusting,
-        Session(ours.addresses, "db", same_cluster_only=True) as strict,
-        Session(ours.addresses, "db", exactly_once=True) as exact,
-    ):
-        for session in (trusting, strict, exact):
-            session.connect()
-            session._state.link._servers = addresses
-        ours.kill(1)
-        opened: list[str] = []
-        monkeypatch.setattr(Connection, "open", lambda connection, _: opened.append(connection.address))
-        for session in (strict, exact):
-            with pytest.raises(Refused, match="belongs to ANOTHER cluster"):
-                session.run("SELECT 1")
-        assert opened == []
-        monkeypatch.undo()
-        trusting.run("SELECT 1")
-    assert "belongs to ANOTHER cluster" in notices.heard[0]
 
 
 def test_settings_that_begin_with_the_same_comment_all_reach_the_next_connection(cluster, database):

@@ -170,6 +170,8 @@ class MemberChange:
         # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
         timeout = max(round(self._observer.countdown.left, 1), self._target.network.timeout)
         _log.info("asking %s to %s", connection.address, self._step)
+        if isinstance(self._step, AssignStep) and self._step.role is None:
+            self._target.cluster.forget(self._step.id)
         try:
             _send(connection, self._step, timeout)
         except Cancelled:

@@ -17,8 +17,8 @@ from math import isfinite
 from time import time
 from typing import TYPE_CHECKING, Any
 
-from ...driver import ROLE_NAMES, VOTER
-from ...driver.routing.cluster_identity import half_remain
+from ...driver import ROLE_NAMES, VOTER, ServerInfo
+from ...driver.routing.cluster_identity import same_cluster
 from ...errors import ConfigurationError, Error
 from ...system import directories, state_file
 from ..status.quorum import Member
@@ -115,8 +115,9 @@ def digest(addresses: Mapping[int, str]) -> str:
 
 
 def is_same_cluster(recorded: Mapping[int, str], members: Iterable[Member]) -> bool:
-    """Whether at least half of the recorded members, by id, are still members."""
-    return half_remain(recorded.items(), {(member.id, member.address) for member in members})
+    """Whether these are the members of the cluster that had the recorded addresses, by id."""
+    before = [ServerInfo(id, address, VOTER) for id, address in recorded.items()]
+    return same_cluster(before, [ServerInfo(member.id, member.address, member.role) for member in members])
 
 
 def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:

@@ -32,13 +32,24 @@ def all_known_databases(view: View, network: Network, policy: Policy) -> list[st
 
 def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
     if not policy.database:
-        return _vouched_for(view, network, policy)
+        return _vouched_for(view, network, policy) or _from_before_the_growth(view, network, policy)
+    return [policy.database] if _is_found(policy.database, view, network, policy) else []
+
+
+def _from_before_the_growth(view: View, network: Network, policy: Policy) -> list[str]:
+    """The databases that were used when the first node was alone, if they are still there."""
+    assert view.leader is not None
+    names = [] if policy.databases is None else policy.databases.perhaps_there(view.leader.members)
+    return [name for name in names if _is_found(name, view, network, policy)]
+
+
+def _is_found(database: str, view: View, network: Network, policy: Policy) -> bool:
     try:
-        return [policy.database] if is_there(policy.database, view, network, policy, is_asked_for=False) else []
+        return is_there(database, view, network, policy, is_asked_for=False)
     except Interrupted:
         raise
     except (DatabaseError, EndangersServer):
-        return []
+        return False
 
 
 def _vouched_for(view: View, network: Network, policy: Policy) -> list[str]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ...driver import SPARE, VOTER, ServerInfo, role_name
-from ...driver.routing.cluster_identity import shared
+from ...driver.routing.cluster_identity import keys
 from ...system.shell_command import remote_command, shell_command
 from .node import Node, View, leads_its_own
 
@@ -102,8 +102,9 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
         return ""
     if not node.members:
         return "belongs to no cluster"
-    # Ids are not enough, because the first node of every cluster has the same one.
-    if not shared(node.members, authority.members):
+    # Without a leader, it may be a removed node whose list is very old.
+    has_no_common_member = keys(node.members).isdisjoint(keys(authority.members))
+    if has_no_common_member or (node.is_stranger and node.named_leader):
         others = ", ".join(member.address for member in node.members)
         return f"belongs to another cluster: {others}"
     if not any(member.address == node.address for member in node.members):

@@ -12,14 +12,13 @@ this module.
 
 from __future__ import annotations
 
-from functools import partial
-
 from ...driver import Connection, Listener, Search, ServerInfo
-from ...driver.routing.leader import search_with_others
+from ...driver.routing.known_cluster import KnownCluster
+from ...driver.routing.remembered_members import search_with_others
 from ...errors import NoLeader
 from ...system.shell_command import shell_command
 from .node import Node, View
-from .probe import look, once_heard, once_led
+from .probe import WaitRule, look, once_heard, once_led
 from .target import Target
 
 _BRIEF_STEP = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
@@ -54,7 +53,7 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
     Raises NoLeader if no node tells who the members are. A caller that reports this itself turns `needs_members` off.
     """
     wait_rule = once_led(_SHARE_OF_TIMEOUT * target.network.timeout)
-    view = look(target.addresses, target.network, listener=listener, wait_rule=wait_rule, with_releases=True)
+    view = _look(target, listener, wait_rule, with_releases=True)
     if needs_members and view.authority is None:
         raise NoLeader(view.no_members, view.report(), view.how_to_connect)
     return view
@@ -63,7 +62,16 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
 def look_briefly(listener: Listener, target: Target) -> Leadership:
     """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
     timeout = min(target.network.timeout, _BRIEF_STEP)
-    return Leadership(look(target.addresses, target.network, timeout, listener, wait_rule=once_led()))
+    return Leadership(_look(target, listener, once_led(), timeout))
+
+
+def _look(
+    target: Target, listener: Listener, wait_rule: WaitRule, timeout: float | None = None, with_releases: bool = False
+) -> View:
+    addresses, network, cluster = target.addresses, target.network, target.cluster
+    return look(
+        addresses, network, timeout, listener, wait_rule=wait_rule, with_releases=with_releases, cluster=cluster
+    )
 
 
 def why_no_leader(view: View) -> str:
@@ -80,22 +88,23 @@ def why_no_leader(view: View) -> str:
 
 def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool = False) -> Node:
     """The node with this name, without waiting for others. See View.find for `lenient`, and for what is raised."""
-    view = look(target.addresses, target.network, listener=listener, wait_rule=once_heard(wanted, lenient))
+    view = _look(target, listener, once_heard(wanted, lenient))
     return view.find(wanted, lenient=lenient)
 
 
 def connect_to_leader(listener: Listener, target: Target, patient: bool = False) -> Connection:
     """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers."""
-    remembered = target.network.remembered
-    others = remembered.others(target.addresses) if remembered is not None else []
-    search = partial(Search, network=target.network)
+
+    def search(cluster: KnownCluster) -> Search:
+        return Search(cluster.addresses, target.network, cluster=cluster)
+
     try:
-        if others and (found := search_with_others(search, target.addresses, others, target.wait, listener.notice)):
+        if found := search_with_others(search, target.cluster, target.network, target.wait, listener.notice):
             return found
     except NoLeader:
         if not patient:
             raise
-    nodes = search(target.addresses)
+    nodes = search(target.cluster)
     try:
         return nodes.run(target.wait, patient)
     finally:

@@ -14,6 +14,7 @@ from ...driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
 from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
 from ...driver.routing.absent import Absent
+from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.no_leader import how_to_reach, only_unlisted, otherwise, out_of_reach
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader, Unavailable
@@ -42,6 +43,7 @@ class Node:
     named_leader      the address of the leader that it names; "" if it knows none
     named_id          that leader's id
     members           its own list of members
+    is_stranger       that list is not of the cluster that is meant (see driver/routing/known_cluster.py)
     certificate_days  how long its certificate is valid; None without one
     restart_mark      what a client has noted on it, besides the weight
     application_state     what the application's tables say about it; None if they were not read, or do not list it
@@ -55,6 +57,7 @@ class Node:
     role: int | None = None
     is_leader: bool = False
     is_replaced: bool = False
+    is_stranger: bool = False
     latency: float | None = None
     failure_domain: int | None = None
     weight: int | None = None
@@ -394,8 +397,10 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"
-    if leader is not None and leads_its_own(node, nodes):
+    if (leader is not None or node.is_stranger) and leads_its_own(node, nodes):
         return "it leads a cluster of its own"
+    if node.is_stranger and node.named_leader:  # without a leader, its list may only be old
+        return f"it {about_stranger(node.members, has_leader=True)}"
     return ""
 
 

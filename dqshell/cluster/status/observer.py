@@ -67,6 +67,7 @@ class Observer:
             target.silence,
             wait_rule,
             with_releases=self._with_releases,
+            cluster=target.cluster,
         )
 
     def glance(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
@@ -76,7 +77,9 @@ class Observer:
         """
         network = self._target.network
         timeout = min(network.timeout, _STEP, seconds)
-        view = ask_nodes([*self._members, *self._target.addresses], network, timeout, {}, wait_rule)
+        view = ask_nodes(
+            [*self._members, *self._target.addresses], network, timeout, {}, wait_rule, self._target.cluster
+        )
         if view.leader is not None:
             self._members = [node.address for node in view.nodes if node.role is not None]
         forget_connections(network, but=[node.address for node in view.nodes])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
@@ -12,13 +11,15 @@ from ...driver import Connection, Listener, Network
 from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
 from ...driver.routing.absent import NotAwaited
-from ...driver.routing.cluster_identity import is_same
+from ...driver.routing.cluster_identity import about_stranger
+from ...driver.routing.known_cluster import Census, KnownCluster
 from ...driver.routing.no_leader import believed
-from ...driver.transport.dial import split_address
+from ...driver.routing.remembered_members import remember, remembered_cluster, still_belong
+from ...driver.transport.dial import is_same_endpoint
 from ...errors import Error, InterfaceError, NodeUnreachable
 from ...system.deadline import Deadline
 from ...system.threads import Inbox, start_thread
-from ...wire.messages import Cluster, Describe
+from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
 from .kept_connections import borrow
 from .naming import SELF
@@ -82,6 +83,7 @@ def look(
     wait_rule: WaitRule | None = None,
     *,
     with_releases: bool = False,
+    cluster: KnownCluster | None = None,
 ) -> View:
     """Ask `addresses`, and every member that they name, at the same time. Each step may take `timeout` seconds.
 
@@ -89,23 +91,26 @@ def look(
 
     `silence`: nodes that did not answer earlier; new ones are added. Without `wait_rule`, wait for all nodes. If no
     node answers, ask the members that `network` remembers. `with_releases`: also find out each node's release.
+    `cluster`: the one that is meant, if not that of `addresses`. It follows the members that a confirmed leader lists.
     """
     network = network or Network()
     silence = {} if silence is None else silence
-    servers = list(dict.fromkeys(addresses))
+    addresses = list(dict.fromkeys(addresses))
+    cluster = cluster or KnownCluster(addresses)
+    servers = cluster.servers
 
-    def ask(addresses: Iterable[str]) -> View:
-        return ask_nodes(addresses, network, timeout, silence, wait_rule, with_releases)
+    def ask(addresses: Iterable[str], cluster: KnownCluster) -> tuple[View, Census]:
+        return _Round(cluster, network, timeout, silence, wait_rule, with_releases).view(addresses)
 
-    view = ask(servers)
-    if network.remembered is not None and view.leader is not None:
-        network.remembered.note(servers, view.leader.members)
-    elif network.remembered is not None and not any(node.is_online for node in view.nodes):
-        others = network.remembered.others(servers)
-        wider = ask(member.address for member in others)
-        # The remembered addresses may belong to another cluster by now.
-        if wider.authority is not None and is_same(servers, others, wider.authority.members):
-            view = wider
+    view, census = ask(addresses, cluster)
+    if not any(node.is_online for node in view.nodes) and (remembered := remembered_cluster(network, cluster)):
+        before = remembered.members
+        wider, wider_census = ask(remembered.addresses, remembered)
+        if wider.authority is not None and still_belong(servers, before, wider.authority.members):
+            view, census = wider, wider_census
+            cluster.follow(remembered.members)
+    if view.leader is not None:
+        remember(network, servers, view.leader.address, view.leader.members, census)
     view.application = network.application
     view.via = network.via
     if network.application is not None:
@@ -121,10 +126,12 @@ def ask_nodes(
     timeout: float | None,
     silence: Silence,
     wait_rule: WaitRule | None,
-    with_releases: bool = False,
+    cluster: KnownCluster | None = None,
 ) -> View:
     """As `look`, but without what the network knows: its application, its tunnels, and remembered members."""
-    return _merged(_Round(network, timeout, silence, wait_rule, with_releases).answers(addresses))
+    addresses = list(addresses)
+    view, _ = _Round(cluster or KnownCluster(addresses), network, timeout, silence, wait_rule).view(addresses)
+    return view
 
 
 def _names(view: View, network: Network) -> dict[str, str]:
@@ -134,11 +141,19 @@ def _names(view: View, network: Network) -> dict[str, str]:
 
 
 class _Round:
-    """One round of questions: to some nodes, and to all others that they name. See `look` for the arguments."""
+    """One round of questions: to some nodes, and to all members that they name. See `look` for the arguments."""
 
     def __init__(
-        self, network: Network, timeout: float | None, silence: Silence, wait_rule: WaitRule | None, with_releases: bool
+        self,
+        cluster: KnownCluster,
+        network: Network,
+        timeout: float | None,
+        silence: Silence,
+        wait_rule: WaitRule | None,
+        with_releases: bool = False,
     ) -> None:
+        self._cluster = cluster
+        self._census = Census(cluster)
         self._with_releases = with_releases
         self._network = network
         self._timeout = timeout
@@ -149,8 +164,29 @@ class _Round:
         self._done = Inbox()
         self._deadline: Deadline | None = None  # None until the wait rule is satisfied
 
-    def answers(self, addresses: Iterable[str]) -> list[Node]:
-        """What these nodes say, and all that they name, in the order in which they were asked."""
+    def view(self, addresses: Iterable[str]) -> tuple[View, Census]:
+        """What these nodes say, and all members that they name. If none of them is a member, the known ones are
+        asked."""
+        census = self._census
+        self._ask_and_wait(addresses)
+        if not census.own:
+            self._ask_and_wait(self._cluster.addresses)
+        if census.may_move and (successor := census.successor()):
+            census.move_to(successor)
+            self._follow_lists()
+            self._ask_and_wait(())
+        view = _merged(self._heard, census.members)
+        # While the named servers are of two clusters, neither is the one that is meant.
+        if view.leader is not None and view.leader_is_confirmed and census.agrees_with(view.leader.members):
+            census.tell_members(view.leader.members)
+        return view, census
+
+    @property
+    def _heard(self) -> list[Node]:
+        """The nodes that have answered or failed, in the order in which they were asked."""
+        return [node for node in self._nodes.values() if node is not None]
+
+    def _ask_and_wait(self, addresses: Iterable[str]) -> None:
         for address in addresses:
             self._ask(address)
         while self._pending and not self._is_over():
@@ -160,7 +196,7 @@ class _Round:
                 question = self._done.take()
         for question in self._pending.values():
             self._give_up_on(question)
-        return [node for node in self._nodes.values() if node is not None]
+        self._pending = {}
 
     def _ask(self, address: str) -> None:
         if address in self._nodes:
@@ -190,16 +226,24 @@ class _Round:
         self._nodes[node.address] = node
         if node.error is not None and (question.seconds or 0.0) > _PROMPT:
             self._silence[node.address] = node.error, question
-        for member in node.members:
-            self._ask(member.address)
-        if node.named_leader:
-            self._ask(node.named_leader)  # it may be listed with another address
+        self._census.add(node.address, node.members, has_leader=bool(node.named_leader))
+        self._follow_lists()
+
+    def _follow_lists(self) -> None:
+        """Mark the strangers, and ask the nodes that the others name."""
+        for node in self._heard:
+            node.is_stranger = node.address in self._census.strangers
+            if node.is_stranger:
+                continue
+            for member in node.members:
+                self._ask(member.address)
+            if node.named_leader:
+                self._ask(node.named_leader)  # it may be listed with another address
 
     def _is_over(self) -> bool:
         """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
         if self._deadline is None and self._wait_rule is not None:
-            heard = [node for node in self._nodes.values() if node is not None]
-            more = self._wait_rule(heard, [question.node for question in self._pending.values()])
+            more = self._wait_rule(self._heard, [question.node for question in self._pending.values()])
             if more is not None:
                 self._deadline = Deadline(more)
         return self._time_left() <= 0
@@ -245,15 +289,18 @@ def once_heard(wanted: str, lenient: bool) -> WaitRule:
     return wait_rule
 
 
-def _merged(nodes: Sequence[Node]) -> View:
-    """Combine the answers: who are the members, who leads, and who is not what its address says."""
+def _merged(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View:
+    """Combine the answers: who are the members, who leads, and who is not what its address says.
+
+    `known`: the members from before, in case none of them answers.
+    """
     leader = leader_of(nodes)
     by_address = {node.address: node for node in nodes}
     authority = leader
     if authority is None:
-        source = believed({node.address: node.members for node in nodes if node.members})
+        source = believed({node.address: node.members for node in nodes if node.members and not node.is_stranger})
         if source is None:
-            return View(nodes)  # no node knows of a cluster
+            return _without_members(nodes, known)
         authority = by_address[source]
     moved = moved_leader(leader) if leader else None
     merged = []
@@ -274,23 +321,23 @@ def _merged(nodes: Sequence[Node]) -> View:
     return View(merged + non_members, authority)
 
 
+def _without_members(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View:
+    """The view if no node knows of the cluster. Strangers at the addresses of its members do not count as online."""
+    for node in nodes:
+        if node.is_stranger and any(member.address == node.address for member in known):
+            why = about_stranger(node.members, has_leader=bool(node.named_leader))
+            node.error, node.is_replaced = NodeUnreachable(f"it {why}", node=node.address), True
+    return View(nodes)
+
+
 def leader_of(nodes: Sequence[Node]) -> Node | None:
-    """The node that says it leads. If several do, because one was cut off, take the one named most often, preferably
+    """The member that says it leads. If several do, because one was cut off, take the one named most often, preferably
     one that is listed with its address."""
-    claims = [node for node in nodes if node.claims_to_lead]
+    claims = [node for node in nodes if node.claims_to_lead and not node.is_stranger]
     named = [node.named_leader for node in nodes]
     return max(claims, key=lambda node: (named.count(node.address), moved_leader(node) is None), default=None)
 
 
 def _is_alias(node: Node, members: Sequence[Node]) -> bool:
     """Whether this is another name for a member, such as localhost:9001 for 127.0.0.1:9001."""
-    own = _endpoints(node.address)
-    return any(own & _endpoints(member.address) for member in members)
-
-
-def _endpoints(address: str) -> set[object]:
-    try:
-        host, port = split_address(address)
-        return {entry[4][:2] for entry in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
-    except (OSError, UnicodeError, InterfaceError):
-        return set()
+    return any(is_same_endpoint(node.address, member.address) for member in members)

@@ -28,7 +28,8 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
     # After our own transfer, the last voter needs a moment to hear of it, even if no election is awaited.
     view = Observer(target, listener, awaited).settled(observer.look())
     if _lacks_majority(view):
-        view = look(target.addresses, target.network, listener=listener)  # now give slow nodes their full time
+        # Now give slow nodes their full time.
+        view = look(target.addresses, target.network, listener=listener, cluster=target.cluster)
     while error := view.out_of_reach():  # only time tells that from a leader that has just failed
         if not observer.countdown.keep_waiting(error.message):
             raise error
@@ -52,7 +53,7 @@ def _lacks_majority(view: View) -> bool:
 def _check_that_one_is_meant(view: View, target: Target) -> None:
     """Raise Refused if nodes of two clusters were named. The first may still list a node that was recovered alone; that
     node counts only if it was named, too."""
-    meant = {node.named_leader for node in view.nodes if node.address in target.addresses}
+    meant = {node.named_leader for node in view.nodes if node.address in target.cluster.servers}
     leading = leaders(view)
     if any(node.address in meant and not node.is_leader for node in leading):
         choices = " or ".join(shell_command("-s", node.address) for node in leading)

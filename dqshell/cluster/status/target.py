@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from ...driver import Limits, Listener, Network
+from ...driver.routing.known_cluster import KnownCluster
 
 if TYPE_CHECKING:
     from ...applications.facts import Listed
@@ -27,6 +28,7 @@ class Target:
     """The cluster of a command.
 
     addresses     where to start
+    cluster       which cluster is meant: that of these addresses, until its members are known
     network       connects to the nodes
     wait          seconds to wait for a leader; see also `patience`
     listed        addresses by id, if they come from a cluster.yaml
@@ -49,6 +51,7 @@ class Target:
         may_create: bool = True,
     ) -> None:
         self.addresses = addresses
+        self.cluster = KnownCluster(addresses, listed=listed)
         self.network = network
         self.wait = wait
         self.listed = listed or {}
@@ -62,7 +65,7 @@ class Target:
     @classmethod
     def of(cls, session: Session) -> Target:
         """The cluster of a session, with the settings that the session has now."""
-        return cls(
+        target = cls(
             session.addresses,
             session.network,
             session.limits.wait,
@@ -70,12 +73,23 @@ class Target:
             readonly=session.readonly,
             may_create=not session.creation.is_forbidden,
         )
+        target.cluster = session.cluster
+        return target
 
     def reached_through(self, addresses: Iterable[str]) -> Target:
         """The same cluster, starting with other addresses."""
         same = copy(self)
         same.addresses = list(dict.fromkeys(addresses))
+        if not self.cluster.members:
+            same.cluster = KnownCluster(same.addresses, listed=self.listed)
         return same
+
+    def anew(self) -> Target:
+        """The cluster that the named servers lead to now, as for a new command."""
+        fresh = copy(self)
+        fresh.addresses = self.cluster.servers
+        fresh.cluster = KnownCluster(self.cluster.servers, listed=self.listed)
+        return fresh
 
     @property
     def limits(self) -> Limits:
@@ -100,4 +114,4 @@ class Target:
             "create": None if self.may_create else False,
             "same_cluster_only": True,
         }
-        return Session(self.addresses, database, network=self.network, listener=listener, **settings | options)
+        return Session(self.cluster, database, network=self.network, listener=listener, **settings | options)

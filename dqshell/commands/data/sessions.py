@@ -120,7 +120,7 @@ def settle(call: Call) -> ExitCode:
             outcome, problem = "unknown", None
             try:
                 target = chosen or _recorded_target(call, doubt, targets)
-                fate = settle_later(doubt, target.addresses, target.limits, target.network, console)
+                fate = settle_later(doubt, target.addresses, target.limits, target.network, console, chosen is not None)
             except Interrupted:
                 raise
             except Error as error:

@@ -205,7 +205,7 @@ class Call:
             for notice in notices:
                 console.notice(notice)
         network.application = application_of(chosen, self.environment.variables)
-        network.remembered = Remembered(settings.remembered())
+        network.remembered = remembered_clusters()
         network.lost_locks = LostLocks(settings.lost_locks())
         return Target(
             network.via.as_members(addresses),
@@ -403,6 +403,11 @@ class AtPrompt(Call):
 def run_at_prompt(command: Command, shell: Shell, *words: str, **values: object) -> object:
     """Run a command of the command line on the session's cluster. Options that are not given have their defaults."""
     return command.run(AtPrompt(shell, {**read(command.options, []).params, **values}), words)
+
+
+def remembered_clusters() -> Remembered:
+    """What this user's earlier commands have found out about clusters."""
+    return Remembered(settings.remembered(), Databases(settings.databases()))
 
 
 def verbosity(values: Values) -> Verbosity:

@@ -10,6 +10,7 @@ from typing import Any
 import click
 
 from ...applications import PLAIN
+from ...driver import ServerInfo
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
@@ -26,7 +27,7 @@ from ...sandbox.node import installed_version
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
 from ...wording import joined
-from ..framework.call import Call
+from ..framework.call import Call, remembered_clusters
 from ..framework.options import (
     data_options,
     dry_run_option,
@@ -221,6 +222,8 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
         raise Refused(f"not done: a node was started in the meantime: {dangers[0]}", advice=_remedy(recovery))
     console.progress("writing and verifying the new directory")
     before = carry_out(recovery)
+    if not recovery.is_drill:
+        remembered_clusters().end([ServerInfo(one.id, one.address, one.role) for one in recovery.kept])
     call.show(_result(recovery, dry_run=False, kept_as=_as_named(shown, before)))
     console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:

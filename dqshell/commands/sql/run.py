@@ -244,11 +244,10 @@ def _usual_database(call: Call) -> str:
     """For a suggested line: the configured database, or the only one that is known of the cluster, or a placeholder."""
     names = [call.database] if call.database else []
     if not names:
-        with (
-            suppress(Error),
-            Search(call.target.addresses, call.target.network).run(_GLANCE, at_most=_GLANCE) as leader,
-        ):
-            names = call.known_databases().names(leader.cluster())
+        with suppress(Error):
+            search = Search(call.target.addresses, call.target.network, cluster=call.target.cluster)
+            with search.run(_GLANCE, at_most=_GLANCE):
+                names = call.known_databases().names(search.members)
     return names[0] if len(names) == 1 else "DATABASE"
 
 
@@ -266,8 +265,9 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
     wait, at_most = (session.limits.wait, session.limits.patience) if error or is_idle else (_GLANCE, _GLANCE)
     try:
-        with Search(session.addresses, session.network).run(wait, at_most=at_most) as leader:
-            members = leader.cluster()
+        search = Search(session.addresses, session.network, cluster=session.cluster)
+        with search.run(wait, at_most=at_most) as leader:
+            members = search.members
             if databases.has(name, members):
                 return
             if look_up(name, leader.address, members, session.network, databases, call.console) == name:

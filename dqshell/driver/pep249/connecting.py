@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ...errors import InterfaceError
 from ..routing.from_settings import choose, credentials, idle_limit, network_of, usable
+from ..routing.known_cluster import KnownCluster
 from ..routing.network import Limits
 from ..sessions.session import Session
 from .connection import Connection, autocommit_flag
@@ -30,11 +31,12 @@ def connect(
     name = chosen.text("database")
     if not name:
         raise InterfaceError("no database was named", advice='Name it, as in connect("10.0.0.1:9001", "library").')
-    addresses = usable(chosen.servers())
+    given = chosen.servers()
+    addresses = usable(given)
     step = chosen.seconds("timeout")
     network = network_of(chosen, credentials(chosen), addresses)
     session = Session(
-        network.via.as_members(addresses),
+        KnownCluster(network.via.as_members(addresses), listed=given.listed),
         name,
         limits=Limits(step, chosen.seconds("wait"), chosen.seconds("busy_timeout"), idle=idle_limit(chosen)),
         network=network,

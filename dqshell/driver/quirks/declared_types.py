@@ -43,9 +43,9 @@ if TYPE_CHECKING:
 
 _log = Logger(__name__)
 
-_VERSION = "PRAGMA schema_version"
+SCHEMA_VERSION = "PRAGMA schema_version"
 
-FIRST_LOOK = (_VERSION, *QUERIES_FOR_MAIN)
+FIRST_LOOK = (SCHEMA_VERSION, *QUERIES_FOR_MAIN)
 """What is asked on each new connection."""
 
 _NAMES = re.compile(rf"{STRING_RUN}|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
@@ -316,7 +316,7 @@ class DeclaredTypes:
 
     def _check_version(self, connection: Connection, limit: Patience | None) -> None:
         """Forget the schema if it has changed."""
-        version = connection.query(_VERSION, reply_timeout=limit).fetchall()
+        version = connection.query(SCHEMA_VERSION, reply_timeout=limit).fetchall()
         if version != self._version:
             if self._version is not None:  # another client has changed it, so nothing that we know can be kept
                 self._created.clear()

@@ -1,6 +1,7 @@
 """Remember what was found out about clusters, in files that several programs add to.
 
-If such a file is lost, its lines are found out again.
+If such a file is lost, its lines are found out again. Whether a line is about a cluster is decided by
+cluster_identity.py.
 """
 
 from __future__ import annotations
@@ -8,9 +9,15 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from ...system import directories, small_files
 from ...wire.messages import VOTER, ServerInfo
+from .cluster_identity import distinctive, keys, same_cluster
+
+# In the file of databases, these stand in the place of a name. Earlier versions skip such lines.
+_CHANGED = "+"  # the cluster has these members now
+_RECOVERED = "-"  # it was recovered with these members, so earlier lines no longer hold
 
 
 class _LineFile:
@@ -37,22 +44,39 @@ class _LineFile:
             pass
 
 
-def _member_keys(members: Iterable[ServerInfo]) -> list[str]:
+def _as_words(members: Iterable[ServerInfo]) -> list[str]:
     """Each member as one word, ID@ADDRESS, as the files have it."""
     return [f"{member.id:x}@{member.address}" for member in members]
 
 
+def _as_members(words: Iterable[str]) -> list[ServerInfo]:
+    """The members in these words, all as voters; none if their line is incomplete."""
+    pairs = [word.partition("@") for word in words]
+    try:
+        return [ServerInfo(int(id, 16), address, VOTER) for id, _, address in pairs]
+    except ValueError:
+        return []
+
+
+class _Sighting(NamedTuple):
+    """The members of a cluster, and the named servers that have led to it."""
+
+    servers: list[str]
+    members: list[ServerInfo]
+
+
 class Remembered:
-    """The members of each cluster as they were seen last, in the file `path`. The newest line counts:
+    """The members of each cluster as they were seen last, in the file `path`. A line has servers, and their members:
 
     10.0.0.1:9001 1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001
 
     So a cluster is found even if the only server that was named is down. As long as one of the named servers answers,
-    this is not used: that server may belong to a new cluster now.
+    this is not used: that server may belong to a new cluster now. The known `databases` follow each change.
     """
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, databases: Databases | None = None) -> None:
         self._file = _LineFile(path, 1 << 16)
+        self._databases = databases
 
     def others(self, servers: Sequence[str]) -> list[ServerInfo]:
         """The members of the cluster to which one of these servers belonged last; empty if there are no others."""
@@ -62,23 +86,52 @@ class Remembered:
         return members
 
     def note(self, servers: Sequence[str], members: Sequence[ServerInfo]) -> None:
-        """Remember the members of the cluster that these servers belong to."""
-        line = f"{','.join(servers)} {','.join(_member_keys(members))}"
-        can_be_read_back = line.count(" ") == 1  # the path of a socket may contain blanks
-        if members and can_be_read_back and _member_keys(members) != _member_keys(self._last_members(servers)):
+        """Remember the members of the cluster that one of these servers belongs to."""
+        if members and _as_words(members) != _as_words(self._last_members(servers)):
+            self._add(servers, members)
+            if self._databases is not None:
+                self._databases.follow(members)
+
+    def end(self, kept: Sequence[ServerInfo]) -> None:
+        """Forget the cluster of these members, which a recovery has taken out of it."""
+        addresses = [member.address for member in kept]
+        named = {tuple(sighting.servers) for sighting in self._sightings(addresses)}
+        for servers in sorted(named.union((address,) for address in addresses)):
+            self._add(servers, [ServerInfo(0, servers[0], VOTER)])  # a cluster without others, and no node has this id
+        if self._databases is not None:
+            self._databases.end(kept)
+
+    def _add(self, servers: Sequence[str], members: Sequence[ServerInfo]) -> None:
+        line = f"{','.join(servers)} {','.join(_as_words(members))}"
+        if line.count(" ") == 1:  # the path of a socket may contain blanks, and could not be read back
             self._file.add(line)
 
     def _last_members(self, servers: Sequence[str]) -> list[ServerInfo]:
+        """Those of the newest line about these servers. But a cluster may still list a member that has been seen in
+        another one since."""
+        sightings = self._sightings(servers)
+        newest = next(sightings, None)
+        if newest is None:
+            return []
+        if set(newest.servers) <= set(servers):
+            return newest.members
+        direct = next((one for one in sightings if set(one.servers) <= set(servers)), None)
+        if direct is None or same_cluster(direct.members, newest.members):
+            return newest.members
+        # The remaining lines are older than both. If they have the cluster, the server has left it.
+        is_former_cluster = any(same_cluster(newest.members, older.members) for older in sightings)
+        return direct.members if is_former_cluster else newest.members
+
+    def _sightings(self, servers: Sequence[str]) -> Iterator[_Sighting]:
+        """The lines that list one of these servers as a member, or for which they were named; the newest first."""
         for line in reversed(self._file.read()):
-            named, _, words = line.partition(" ")
-            pairs = [word.partition("@") for word in words.split(",")]
+            named, _, listed = line.partition(" ")
+            words = listed.split(",")
             # Only one of the servers that were named then is known to lead here. Others may be of another cluster.
-            if set(named.split(",")) <= set(servers) or any(address in servers for _, _, address in pairs):
-                try:
-                    return [ServerInfo(int(id, 16), address, VOTER) for id, _, address in pairs]
-                except ValueError:  # an incomplete line
-                    continue
-        return []
+            is_named = set(named.split(",")) <= set(servers)
+            is_listed = any(word.partition("@")[2] in servers for word in words)
+            if (is_named or is_listed) and (members := _as_members(words)):
+                yield _Sighting(named.split(","), members)
 
 
 class Databases:
@@ -102,7 +155,7 @@ class Databases:
 
         Those of applications always exist, and may be too large to copy.
         """
-        if name in self._names_seen(members):
+        if name in self.surely_there(members):
             return True
         from ...applications import DATABASES
 
@@ -114,28 +167,66 @@ class Databases:
 
     def names(self, members: Sequence[ServerInfo]) -> list[str]:
         """All known and configured names for the cluster with these members."""
-        return list(dict.fromkeys([*self._usual, *self._names_seen(members)]))
+        return list(dict.fromkeys([*self._usual, *reversed(self._names(members))]))
 
     def surely_there(self, members: Sequence[ServerInfo]) -> list[str]:
-        """The names that were found in this very cluster, the newest first.
+        """The names that were found in this very cluster, the newest first."""
+        return [name for name, is_sure in self._names(members).items() if is_sure]
 
-        One common member is not enough for that: the first node of each new cluster has the same id.
+    def perhaps_there(self, members: Sequence[ServerInfo]) -> list[str]:
+        """The names that were found when the first node was alone, the newest first.
+
+        They must be checked again, because nothing tells whether that cluster has grown, or this is a new one.
         """
-        names = list(self._names_seen(members, least=min(2, len(members))))
-        return list(dict.fromkeys(reversed(names)))
+        return [name for name, is_sure in self._names(members).items() if not is_sure]
 
     def add(self, name: str, members: Sequence[ServerInfo]) -> None:
         """Remember a name."""
-        self._file.add(f"{','.join(_member_keys(members))} {name.encode('utf-8', 'surrogateescape').hex()}")
+        self._add(members, name.encode("utf-8", "surrogateescape").hex())
 
-    def _names_seen(self, members: Sequence[ServerInfo], least: int = 1) -> Iterator[str]:
-        """Names whose cluster shares at least half of its members with this one, and no fewer than `least`."""
-        now = set(_member_keys(members))
-        for line in self._file.read():
-            then, _, name = line.partition(" ")
-            before = then.split(",")
-            if len(now.intersection(before)) >= max(len(before) / 2, least):
-                try:
-                    yield bytes.fromhex(name).decode("utf-8", "surrogateescape")
-                except ValueError:  # an incomplete line
-                    continue
+    def follow(self, members: Sequence[ServerInfo]) -> None:
+        """Take note of the present members, so that the names stay known however many are replaced in turn."""
+        before, _ = next(self._history(members), (members, ""))
+        if keys(before) != keys(members):
+            self._add(members, _CHANGED)
+
+    def end(self, kept: Sequence[ServerInfo]) -> None:
+        """Forget the names in the cluster of these members. After a recovery, it may lack some."""
+        self._add(kept, _RECOVERED)
+
+    def _add(self, members: Sequence[ServerInfo], word: str) -> None:
+        self._file.add(f"{','.join(_as_words(members))} {word}")
+
+    def _names(self, members: Sequence[ServerInfo]) -> dict[str, bool]:
+        """The names of this cluster, the newest first, each with whether it is certain."""
+        names: dict[str, bool] = {}
+        for before, word in self._history(members):
+            try:
+                name = bytes.fromhex(word).decode("utf-8", "surrogateescape")
+            except ValueError:  # a change of the members, or an incomplete line
+                continue
+            if name and not names.get(name):
+                names[name] = distinctive(keys(before)) or keys(before) == keys(members)
+        return names
+
+    def _history(self, members: Sequence[ServerInfo]) -> Iterator[tuple[Sequence[ServerInfo], str]]:
+        """The members and the last word of each line about this cluster. It goes back through the changes."""
+        earliest = members  # of the lines so far
+        related = set(_as_words(members))
+        had_another_cluster = False  # whether a member's id and address have been seen in another cluster
+        for line in reversed(self._file.read()):
+            listed, _, word = line.rpartition(" ")
+            words = listed.split(",")
+            if related.isdisjoint(words):
+                continue
+            before = _as_members(words)
+            if not (same_cluster(before, members) or same_cluster(before, earliest)):
+                had_another_cluster = True
+            elif word == _RECOVERED:
+                return
+            elif distinctive(keys(before)):
+                earliest = before
+                related.update(words)
+                yield before, word
+            elif not had_another_cluster:
+                yield before, word

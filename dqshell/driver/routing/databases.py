@@ -121,7 +121,7 @@ def find(
     # One follower that answers is enough. A stand-by is best, because no commit waits for it.
     for member in sorted(followers, key=lambda member: member.role != STANDBY):
         try:
-            if name := found_by(database, member.address, network, preparing=preparing):
+            if name := found_by(database, member.address, network, preparing=preparing, members=members):
                 return name
             break
         except DatabaseError as error:
@@ -130,12 +130,20 @@ def find(
     return found_by(database, leader, network, leads=True, preparing=preparing)
 
 
-def found_by(database: str, address: str, network: Network, leads: bool = False, preparing: float = 0.0) -> str:
+def found_by(
+    database: str,
+    address: str,
+    network: Network,
+    leads: bool = False,
+    preparing: float = 0.0,
+    members: Sequence[ServerInfo] = (),
+) -> str:
     """The name of the database that one node would open for this name, as for `find`. Raises DatabaseError.
 
-    A follower on which DUMP may crash is not asked.
+    A follower on which DUMP may crash is not asked. `members`: the list that the address is from, if it was not
+    checked yet that the node is that member.
     """
-    with closing(_Copies(address, network, preparing)) as copies:
+    with closing(_Copies(address, network, preparing, members)) as copies:
         connection = copies.connect()
         kind = identify(connection)
         try:
@@ -157,7 +165,10 @@ def found_by(database: str, address: str, network: Network, leads: bool = False,
 class _Copies:
     """Reads databases from a node with DUMP."""
 
-    def __init__(self, address: str, network: Network, preparing: float = 0.0) -> None:
+    def __init__(
+        self, address: str, network: Network, preparing: float = 0.0, members: Sequence[ServerInfo] = ()
+    ) -> None:
+        self._members = members
         self._preparing = preparing
         self._address = address
         self._network = network
@@ -167,7 +178,11 @@ class _Copies:
     def connect(self) -> Connection:
         """The connection, or a new one if it was closed while a large database arrived."""
         if self._connection is None or self._connection.closed:
-            self._connection = self._network.connect(self._address, min(_PATIENCE, self._network.timeout))
+            timeout = min(_PATIENCE, self._network.timeout)
+            if self._members:
+                self._connection = self._network.connect_to_member(self._address, self._members, timeout)
+            else:
+                self._connection = self._network.connect(self._address, timeout)
         return self._connection
 
     def close(self) -> None:

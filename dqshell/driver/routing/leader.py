@@ -1,7 +1,8 @@
 """Find the leader: ask one node first, then the leader it names or all others at once, and record a verdict for each.
 
 A node that was cut off may claim for some seconds that it leads, and a node may name a leader that is dead. So the
-search ends only with a connection to a node that says that it leads itself.
+search ends only with a connection to a node that says that it leads itself, and that belongs to the cluster which is
+meant (see known_cluster.py).
 """
 
 from __future__ import annotations
@@ -10,14 +11,13 @@ from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from time import monotonic
 
-from ...errors import DatabaseError, Error, NoLeader
+from ...errors import Error, NoLeader, Refused
 from ...system.log import Logger
 from ...system.threads import Inbox, start_thread
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
-from ...wording import plural
 from ..node.connection import Connection
 from ..node.limits import patience
-from .cluster_identity import is_same
+from .known_cluster import Census, KnownCluster
 from .network import Network
 from .no_leader import FailedSearch, Verdict
 
@@ -27,7 +27,6 @@ ReportSearch = Callable[[float, Sequence[Verdict]], object]
 
 _HEAD_START = 0.005  # seconds; the first node often leads, and connecting to all of them doubles the cost
 _FIRST_PAUSE = 0.02
-_SILENCE = 1.0  # seconds; then other members than the named ones are asked. A machine that is off gives no answer
 _LONGEST_PAUSE = 0.05  # seconds; failover should take hardly longer than the election
 
 
@@ -49,9 +48,11 @@ class _Candidate:
 
 
 class Search:
-    """One search for the leader. It begins with `addresses` and adds nodes that others name.
+    """One search for the leader. It begins with `addresses` and adds the nodes that members name.
 
-    members    the last known members; voters are asked first, and counted in the report
+    members    the last known members; voters are asked first, and counted in the report. Afterwards, the attribute of
+               this name has those of the leader
+    cluster    the cluster that is meant, if that is not the one with these addresses and members
     progress   is called from time to time with the elapsed seconds and the verdicts so far
     questions  what the caller will ask the leader after its list of members; they are sent along with ours
                (see Connection.foresee)
@@ -65,18 +66,21 @@ class Search:
         members: Sequence[ServerInfo] = (),
         progress: ReportSearch | None = None,
         questions: Sequence[tuple[Request, int]] = (),
+        cluster: KnownCluster | None = None,
     ) -> None:
+        addresses = list(dict.fromkeys(addresses))
+        cluster = cluster or KnownCluster(addresses, members)
         self._network = network or Network()
-        self._members = list(members)
-        self._member_lists: dict[str, list[ServerInfo]] = {}  # by the address of the node that gave the list
+        self.members = cluster.members
+        self.census = Census(cluster)
         self._progress = progress
         self._questions = ((Leader(), 0), (Cluster(), 0), *questions)
         self._answers = Inbox()
         self.begun = monotonic()
         self.named = Inbox()  # each node that has answered, with the leader that it named; also after the search
         self._is_over = False
-        voters = {member.address for member in members if member.role == VOTER}
-        voters_first = sorted(dict.fromkeys(addresses), key=lambda address: address not in voters)
+        voters = {member.address for member in self.members if member.role == VOTER}
+        voters_first = sorted(addresses, key=lambda address: address not in voters)
         self._candidates = {address: _Candidate(address) for address in voters_first}
 
     @property
@@ -93,7 +97,8 @@ class Search:
         """Return a connection to the leader, with `server` set.
 
         The search takes at most `wait` seconds, of which `spent` have already passed. It ends early if all nodes were
-        asked and none was reachable, unless it is `patient`. Raises NoLeader.
+        asked and none was reachable, unless it is `patient`. Raises NoLeader, and Refused if only another cluster
+        answers.
 
         If `wait` is too short for an answer, each node is still heard once (see `patience`), within `at_most` seconds.
         """
@@ -107,18 +112,14 @@ class Search:
                 now = monotonic()
                 limit = wait if len(self.verdicts) == len(self._candidates) else for_first_answers
                 if now - begun >= limit:
-                    raise self._failed_search().error(f"no leader within {round(wait, 1):g} s", wait)
+                    raise self._failure(f"no leader within {round(wait, 1):g} s", wait)
                 self._ask_all_due(now)
-                answer = self._answers.take(self._next_wakeup(now, begun + limit))
-                while answer is not None:
-                    verdict, connection, members = answer
-                    self._record_answer(verdict, members)
-                    if connection is not None:
-                        _log.debug("found the leader %s after %.3f s", connection.address, monotonic() - begun)
-                        return connection  # type: ignore[no-any-return]
-                    answer = self._answers.take()
+                if leader := self._take_answers(self._next_wakeup(now, begun + limit)):
+                    _log.debug("found the leader %s after %.3f s", leader.address, monotonic() - begun)
+                    return leader
+                self._move_if_replaced()
                 if not patient and self._nobody_there():
-                    raise self._failed_search().error("no node answers")
+                    raise self._failure("no node answers")
                 if self._progress is not None:
                     self._progress(monotonic() - begun, self.verdicts)
         except NoLeader:
@@ -141,20 +142,39 @@ class Search:
         due = [candidate.due for candidate in self._candidates.values() if not candidate.asking]
         return min([deadline, now + 0.5, *due]) - now
 
+    def _take_answers(self, seconds: float) -> Connection | None:
+        """Wait so long for an answer, and record all that have arrived. Returns the leader if it is among them."""
+        answer: tuple[Verdict, Connection | None, list[ServerInfo]] | None = self._answers.take(seconds)
+        while answer is not None:
+            verdict, connection, members = answer
+            self._record_answer(verdict, members)
+            if connection is not None:
+                if verdict.address not in self.census.strangers:
+                    self.members = members
+                    return connection
+                connection.close()
+            answer = self._answers.take()
+        return None
+
     def _record_answer(self, verdict: Verdict, members: list[ServerInfo]) -> None:
         """Store a node's answer, add the nodes that it names, and decide whom to ask next."""
         candidate = self._candidates[verdict.address]
         candidate.asking = False
+        named = verdict.leader.address if verdict.leader else ""
+        strangers = self.census.strangers
+        self.census.add(verdict.address, members, has_leader=bool(named))
+        self._ask_anew(strangers.keys() & self.census.own.keys())  # this list shows that they are members after all
+        if verdict.answered and verdict.address in self.census.strangers:
+            verdict.mark_as_stranger(members)
+            named = ""
         # During an election, each node is asked 20 times a second.
         if candidate.verdict is None or candidate.verdict.for_log != verdict.for_log:
             _log.debug("%s %s (%.0f ms)", verdict.address, verdict.for_log, verdict.milliseconds)
         candidate.verdict = verdict
-        if verdict.leader is None or verdict.leader.address != verdict.address:
+        if named != verdict.address:
             candidate.postpone()
-        if members:
-            self._member_lists[verdict.address] = members
-        named = verdict.leader.address if verdict.leader else ""
-        for address in [named, *(member.address for member in members)]:
+        listed = [member.address for members in self.census.own.values() for member in members]
+        for address in [named, *listed]:
             if address and address not in self._candidates:
                 self._candidates[address] = _Candidate(address)
         if named:
@@ -170,10 +190,28 @@ class Search:
         elif is_named_by_other and not candidate.asking:
             candidate.due = min(candidate.due, monotonic() + _FIRST_PAUSE)
 
+    def _move_if_replaced(self) -> None:
+        """Go on with the cluster that has taken the place of ours, if there is one. Raises Refused if we must not."""
+        census = self.census
+        if census.has_moved or len(self.verdicts) < len(self._candidates):
+            return
+        if successor := census.successor():
+            if not census.may_move:
+                raise census.refusal(successor)
+            _log.info("no other member answers, and the cluster of %s has taken their place", successor)
+            census.move_to(successor)
+            self._ask_anew(self._candidates)
+
+    def _ask_anew(self, addresses: Iterable[str]) -> None:
+        for address in addresses:
+            candidate = self._candidates[address]
+            candidate.verdict, candidate.due = None, 0.0
+
     def _nobody_there(self) -> bool:
-        """Whether every known node was asked, and none has answered."""
-        verdicts = (candidate.verdict for candidate in self._candidates.values())
-        return all(verdict is not None and not verdict.answered for verdict in verdicts)
+        """Whether every known node was asked, and none has answered but those of other clusters."""
+        verdicts, others = self.verdicts, self.census.in_other_clusters
+        answering = [verdict for verdict in verdicts if verdict.answered and verdict.address not in others]
+        return len(verdicts) == len(self._candidates) and not answering
 
     def _ask(self, address: str) -> None:
         """Ask one node. Runs in its own thread, so a node that hangs delays nothing else."""
@@ -186,8 +224,7 @@ class Search:
             connection.foresee(*self._questions)
             server = connection.leader()
             self.named.put((address, server))
-            if server.address != address:
-                members = connection.cluster()
+            members = connection.cluster()
         except Error as caught:
             error = caught
         verdict = Verdict(address, (monotonic() - begun) * 1000, server, error)
@@ -208,47 +245,9 @@ class Search:
             if connection is not None:
                 connection.close()
 
-    def _failed_search(self) -> FailedSearch:
+    def _failure(self, headline: str, seconds: float = 0.0) -> NoLeader | Refused:
+        census = self.census
+        if census.in_other_clusters and census.members and not census.answering:
+            return census.refusal(census.in_other_clusters[0])
         verdicts = {address: candidate.verdict for address, candidate in self._candidates.items()}
-        return FailedSearch(verdicts, self._member_lists, self._members, self._network.via)
-
-
-def search_with_others(
-    search: Callable[[Sequence[str]], Search],
-    servers: Sequence[str],
-    others: Sequence[ServerInfo],
-    wait: float,
-    tell: Callable[[str], object],
-) -> Connection | None:
-    """Look for the leader through these servers, and through the `others` if none of the servers answers.
-
-    `tell` gets a notice if the others were needed. Returns None if there is no leader so far. Raises NoLeader if nobody
-    answers.
-    """
-    named = search(servers)
-    wider = search([member.address for member in others])
-    begun = monotonic()
-    brief = min(max(wait, 0.0), _SILENCE)
-    try:
-        return named.run(brief, at_most=_SILENCE)
-    except NoLeader as error:
-        if any(verdict.answered for verdict in named.verdicts):
-            return None  # they are there, and the cluster only lacks a leader
-        failure = error
-    _log.info("none of the given servers answers, so the members that were seen last time are asked")
-    try:
-        connection = wider.run(max(wait - monotonic() + begun, brief))
-        # The remembered addresses may belong to another cluster by now.
-        if is_same(servers, others, connection.cluster()):
-            verb = plural(len(servers), "does", "do")
-            tell(f"{', '.join(servers)} {verb} not answer; found its cluster through the members seen last time")
-            return connection
-        connection.close()
-    except NoLeader:
-        if any(verdict.answered for verdict in wider.verdicts):
-            raise
-    except DatabaseError:
-        pass
-    if len(named.verdicts) == len(set(servers)):  # all have failed, so waiting longer for them makes no sense
-        raise failure
-    return None
+        return FailedSearch(verdicts, census.own, self.members, self._network.via).error(headline, seconds)

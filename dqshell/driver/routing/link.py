@@ -11,7 +11,6 @@ from ...errors import (
     ConnectionLost,
     DatabaseError,
     EndangersServer,
-    Error,
     NoAnswer,
     NodeUnreachable,
     NoLeader,
@@ -24,8 +23,6 @@ from ...errors import (
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
 from ...system.log import Logger
-from ...system.shell_command import shell_command
-from ...system.threads import ask_all
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from ...wording import joined
 from ..node.advice import how_to_restart
@@ -34,9 +31,12 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
 from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
-from .cluster_identity import another_cluster, half_remain, keys, shared
-from .leader import Search, search_with_others
+from .cluster_identity import another_cluster
+from .known_cluster import KnownCluster
+from .leader import Search
+from .named_servers import check_servers
 from .network import Limits, Listener, Network
+from .remembered_members import remember, search_with_others
 from .stale_reads import Vote, Voters
 
 _log = Logger(__name__)
@@ -46,13 +46,16 @@ MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 _FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
 _LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
+# A busy session asks for the members again after the time of so many round trips, so that this costs it 2 % at most.
+_MEMBERS_EVERY_ROUND_TRIPS, _MIN_MEMBERS_SECONDS = 50, 0.1
 
 
 class Link:
     """A connection to the leader, on which `database` is open unless it is None.
 
         address     the address of the connected node, or None
-        members     the cluster as the last leader knew it
+        cluster     the cluster that is meant, which follows its members
+        members     those that the last leader of this link has listed
         strangers   servers that were named, are not among them, and were not asked yet whether they belong to them
         lost        why the last connection ended
         before      the address that it went to
@@ -66,30 +69,33 @@ class Link:
         vote        a vote that has begun while the connection was made, if the first statement is a read
         questions   returns the queries that follow each opening of the database, given the members
 
-    `same_cluster_only`: raise an error, instead of a notice, if a later leader belongs to another cluster.
+    `servers` are addresses, or a cluster that is known already. `same_cluster_only`: raise an error, instead of a
+    notice, if another cluster has taken the place of this one.
     """
 
     def __init__(
         self,
-        servers: Sequence[str],
+        servers: Sequence[str] | KnownCluster,
         database: str | None,
         limits: Limits,
         network: Network,
         listener: Listener,
         same_cluster_only: bool = False,
     ) -> None:
+        known = servers if isinstance(servers, KnownCluster) else KnownCluster(servers)
+        self.cluster = known.copy(same_cluster_only=same_cluster_only)
         self.members: list[ServerInfo] = []
         self.strangers: list[str] = []
         self.connection: Connection | None = None
         self.address: str | None = None
         self.settings: dict[tuple[str, str], Statement] = {}  # by schema and name
-        self._servers = list(servers)
+        self._has_several_servers = len(known.servers) > 1
+        self._has_members_since = 0.0  # when they were listed, by the monotonic clock
         self._asked: set[str] = set()  # strangers that belong to this cluster, or to none
         self._database = database
         self.limits = limits
         self.network = network
         self.listener = listener
-        self.same_cluster_only = same_cluster_only
         self.lost = self.before = ""
         self.is_bare = False
         self.kind = KINDS[0]
@@ -106,8 +112,8 @@ class Link:
 
     @property
     def addresses(self) -> list[str]:
-        """All known nodes: the last known members, and the addresses given at the start."""
-        return list(dict.fromkeys([member.address for member in self.members] + self._servers))
+        """All known nodes: the last known members, and the servers that still name the cluster."""
+        return self.cluster.addresses
 
     @property
     def database(self) -> str:
@@ -171,34 +177,27 @@ class Link:
         return joined(cause, f"reconnected to {self.address}{role}", then)
 
     def check_strangers(self) -> None:
-        """Raise Refused if one of the `strangers` belongs to another cluster than the connected node.
+        """Raise Refused if one of the `strangers` belongs to another cluster than the connected node."""
+        if self.address is not None:
+            check_servers(self.strangers, self.address, self.members, self.network, _LOOK)
+            self._asked.update(self.strangers)
+            self.strangers = []
 
-        With servers of two clusters, writes would go to whichever leader answers first.
-        """
-        leader = self.address
-        if leader is None:
-            return
-        for address, named, listed in ask_all(self._ask_stranger, self.strangers, _LOOK):
-            # After a recovery, `leader` may be alone while the others still list it.
-            is_left = named != leader and any(member.address == address for member in listed)
-            if listed and (is_left or not shared(self.members, listed)):
-                raise Refused(
-                    f"{leader} and {address} belong to two clusters, and both are named",
-                    advice="Name servers of one cluster only: "
-                    f"{shell_command('-s', leader)} or {shell_command('-s', address)}.",
-                )
-        self._asked.update(self.strangers)
-        self.strangers = []
+    # The members change while the connection lasts.
 
-    def _ask_stranger(self, address: str) -> tuple[str, str, list[ServerInfo]]:
-        """The address, the leader that this node names, and its members if it names one."""
-        try:
-            with self.network.connect(address, _LOOK) as connection:
-                named = connection.leader().address
-                members = connection.cluster() if named else []
-                return address, named, members
-        except Error:
-            return address, "", []
+    def members_are_old(self, at: float) -> bool:
+        """Whether it was due at this time to ask for them again."""
+        return at - self._has_members_since >= max(_MEMBERS_EVERY_ROUND_TRIPS * self.delay, _MIN_MEMBERS_SECONDS)
+
+    def follow_members(self, connection: Connection) -> None:
+        """Ask the connected node for the members. It is one of ours, whatever it lists. Raises DatabaseError."""
+        members = connection.cluster()
+        self._has_members_since = monotonic()
+        if members and members != self.members:
+            _log.debug("the members have changed; %s lists %d", connection.address, len(members))
+            self.cluster.follow(members)
+            self.members = members
+            remember(self.network, self.cluster.servers, connection.address, members)
 
     # While a statement is running.
 
@@ -207,11 +206,12 @@ class Link:
         return self._leader_besides(self.address or "")
 
     def _leader_besides(self, current: str) -> str | None:
-        search = Search(self._addresses_ending_with(current), self.network, members=self.members)
+        addresses = _ending_with(current, self.addresses)
+        search = Search(addresses, self.network, cluster=self.cluster.copy(same_cluster_only=True))
         try:
             with search.run(_LOOK) as leader:
                 return None if leader.address == current else leader.address
-        except NoLeader:
+        except (NoLeader, Refused):
             return None
 
     def has_moved(self) -> bool:
@@ -231,10 +231,10 @@ class Link:
         """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
         while True:
             connection = self._search(monotonic() - begun)
-            members, is_identified = self.members, False
+            search = self._latest_search
+            assert search is not None
+            members, is_identified = search.members, False
             try:
-                members = connection.cluster()
-                notice = self._compare(members)
                 self._identify(connection, members, is_for_reading)
                 is_identified = True
                 self._open_if_allowed(connection, members)
@@ -247,7 +247,7 @@ class Link:
                 _log.info("%s leads, but preparing the connection failed: %s", connection.address, error.for_log)
                 self._check_may_search_again(error, connection.address, members, is_identified, begun)
             else:
-                self._joined(connection.address, members, notice)
+                self._joined(connection.address, search)
                 return connection
             sleep(0.02)
 
@@ -290,60 +290,41 @@ class Link:
                 advice = f"If the node is only slow, raise --timeout. If it is stuck, {cure}."
             raise NoLeader(f"{node} leads, but cannot be used: {error.message}", advice=advice) from None
 
-    def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:
-        """Take note of the cluster whose leader has just been reached."""
-        if notice:
-            self.listener.caveat(notice)
-        self.members = members
+    def _joined(self, address: str, search: Search) -> None:
+        """Take note of the cluster whose leader this search has just reached."""
+        cluster, members = self.cluster, search.members
+        if search.census.has_moved and cluster.members:
+            self.listener.caveat(another_cluster(address, cluster.members, members))
+        cluster.follow(members, search.census.in_other_clusters)
+        self.members, self._has_members_since = members, monotonic()
         known = {address, *(member.address for member in members)} | self._asked
-        if len(self._servers) > 1:  # a single one has led to this cluster, whatever its address is
-            self.strangers = [server for server in self._servers if server not in known]
-        if self.network.remembered is not None:
-            self.network.remembered.note(self._servers, members)
+        self.strangers = []
+        if self._has_several_servers:  # a single one has led to this cluster, whatever its address is
+            self.strangers = [server for server in cluster.servers if server not in known]
+        remember(self.network, cluster.servers, address, members, search.census)
         self.listener.joined(members)
-
-    def _compare(self, members: Sequence[ServerInfo]) -> str:
-        """Compare the members with those of the last leader. If fewer than half are the same, it is another cluster.
-
-        Returns a notice about that, or "". Raises Refused if another cluster is not allowed.
-        """
-        if half_remain(keys(self.members), keys(members)):
-            return ""
-        _log.info("the leader belongs to another cluster: fewer than half of the members are the same")
-        message = another_cluster(self.members, members)
-        if self.same_cluster_only:
-            raise Refused(message, advice="Start dqshell again if this is the cluster that you want.")
-        return message
 
     def _search(self, spent: float) -> Connection:
         """Find the leader and connect to it. `spent` is how many seconds of `limits.wait` are used up already."""
         begun = monotonic() - spent
         searches: list[Search] = []
 
-        def search(addresses: Sequence[str]) -> Search:
-            progress = self._search_goes_on
-            new = Search(addresses, self.network, members=self.members, progress=progress, questions=QUESTIONS)
+        def search(cluster: KnownCluster) -> Search:
+            addresses, progress = _ending_with(self.before, cluster.addresses), self._search_goes_on
+            new = Search(addresses, self.network, cluster=cluster, progress=progress, questions=QUESTIONS)
             searches.append(new)
             self._latest_search = new
             return new
 
-        remembered = self.network.remembered
-        others = remembered.others(self._servers) if remembered is not None and not self.members else []
         try:
-            if others:
-                wait, tell = self.limits.wait - spent, self.listener.notice
-                if connection := search_with_others(search, self._servers, others, wait, tell):
-                    return connection
-            nodes = search(self._addresses_ending_with(self.before))
-            return nodes.run(self.limits.wait, patient=bool(self.members), spent=monotonic() - begun)
+            wait, tell = self.limits.wait - spent, self.listener.notice
+            if connection := search_with_others(search, self.cluster, self.network, wait, tell):
+                return connection
+            return search(self.cluster).run(self.limits.wait, patient=bool(self.members), spent=monotonic() - begun)
         finally:
             verdicts = [str(verdict) for attempt in searches for verdict in attempt.verdicts]
             self.listener.detail(f"looked for the leader: {'; '.join(verdicts)}")
             self.listener.waiting("")
-
-    def _addresses_ending_with(self, leader: str) -> list[str]:
-        """All nodes, with this one last, because it may wrongly believe that it leads."""
-        return sorted(self.addresses, key=lambda address: address == leader)
 
     def _search_goes_on(self, seconds: float, verdicts: Sequence[object]) -> None:
         if seconds >= 0.5:
@@ -381,6 +362,11 @@ class Link:
             except (ProgrammingError, NotSupportedError, EndangersServer) as error:
                 del self.settings[key]
                 self.listener.caveat(f"{setting.sql} is not set any more: the new leader refuses it ({error.message})")
+
+
+def _ending_with(leader: str, addresses: Sequence[str]) -> list[str]:
+    """The addresses, with this one last, because it may wrongly believe that it leads."""
+    return sorted(addresses, key=lambda address: address == leader)
 
 
 def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ...errors import NodeUnreachable
+from ...wire.messages import Cluster, Leader, ServerInfo
 from ..node.connection import Connection
 from ..node.limits import SILENCE, Limits
 from ..node.listener import Listener
@@ -11,6 +14,7 @@ from ..node.silence import Awaited
 from ..transport.dial import Dial, dial
 from ..transport.via import Via
 from .cluster_cache import Remembered
+from .cluster_identity import about_stranger, same_cluster
 from .lost_locks import LostLocks
 
 if TYPE_CHECKING:
@@ -48,6 +52,21 @@ class Network:
             timeout = self.timeout
         connection = Connection.connect(address, timeout, self.dial)
         connection.find_loss = self._find_loss
+        return connection
+
+    def connect_to_member(
+        self, address: str, members: Sequence[ServerInfo], timeout: float | None = None
+    ) -> Connection:
+        """Connect to an address from this list of members. Raises as `connect` does, also if another cluster has it."""
+        connection = self.connect(address, timeout)
+        try:
+            connection.foresee((Leader(), 0), (Cluster(), 0))
+            has_leader, listed = bool(connection.leader().address), connection.cluster()
+            if has_leader and not same_cluster(members, listed):
+                raise NodeUnreachable(f"it {about_stranger(listed, has_leader)}", node=address)
+        except BaseException:
+            connection.close()
+            raise
         return connection
 
     def _find_loss(self, address: str, awaited: Awaited) -> str:

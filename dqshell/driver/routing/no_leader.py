@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from ...errors import Error, NoLeader, Unavailable
 from ...wire.messages import SPARE, VOTER, Server, ServerInfo
 from ..transport.via import Via
+from .cluster_identity import about_stranger
 
 if TYPE_CHECKING:
     from .absent import Absent
@@ -33,6 +34,11 @@ class Verdict:
             self.said = "leads"
         else:
             self.said = f"says that {leader.address} leads"
+
+    def mark_as_stranger(self, members: Sequence[ServerInfo]) -> None:
+        """The node lists these members, so it is not the one that was expected. Whom it follows does not count."""
+        self.said = about_stranger(members, has_leader=bool(self.leader and self.leader.address))
+        self.leader = None
 
     @property
     def answered(self) -> bool:

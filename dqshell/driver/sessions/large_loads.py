@@ -21,6 +21,7 @@ from ...wire.messages import VOTER, ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
+from ..routing.cluster_identity import same_cluster
 from ..routing.link import Link
 
 _log = Logger(__name__)
@@ -161,7 +162,8 @@ class Load:
         leader, members = None, self._link.members
         for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, _LOOK):
             named[address] = its_leader
-            if its_leader == address:  # the application may have given the vote to another node by now
+            # The application may have given the vote to another node by now.
+            if its_leader == address and same_cluster(self._link.members, its_members):
                 leader, members = address, its_members
         voters = [member.address for member in members if member.role == VOTER]
         missing = [address for address in voters if named.get(address, "") != leader]

@@ -197,7 +197,7 @@ def _may_have_been_running(error: DatabaseError, connection: Connection, stateme
 @contextmanager
 def _next_leader(lost: Link) -> Iterator[Query]:
     """Runs queries on a connection of its own, so that neither the session nor its user notices them."""
-    link = Link(lost.addresses, lost.database, lost.limits, lost.network, Listener(), lost.same_cluster_only)
+    link = Link(lost.cluster, lost.database, lost.limits, lost.network, Listener(), lost.cluster.same_cluster_only)
     link.members, link.before = lost.members, lost.before
 
     def query(sql: str, params: Sequence[Value]) -> Page:

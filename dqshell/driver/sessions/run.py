@@ -76,6 +76,7 @@ class Run:
             try:
                 result = self._on_a_leader(self._check_and_bind(params))
                 self._after_success(result)
+                self._state.follow_members(self._sender.begun)
                 return result
             except Error as error:
                 self._after_failure(error)

@@ -19,6 +19,7 @@ from ...wire.values import Params, Value
 from ..quirks.refusals import check_database
 from ..quirks.releases import DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
 from ..routing.cluster_cache import Databases
+from ..routing.known_cluster import KnownCluster
 from ..routing.link import Link
 from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
@@ -43,12 +44,12 @@ class Session:
     """Runs statements on one database of one cluster. Use it from one thread at a time. After a fork, the child
     connects anew.
 
-    servers            addresses to start with
+    servers            addresses to start with, or the `cluster` of another session
     database           its name; without one (None), every statement is refused
     limits             time limits; see Limits
     network            how to reach nodes
     listener           receives notices
-    same_cluster_only  raise an error, instead of a notice, if a later leader belongs to another cluster
+    same_cluster_only  raise an error, instead of a notice, if another cluster has taken the place of this one
     unsafe             also send statements that are known to crash servers
     readonly           refuse statements that may change anything; BEGIN takes no write lock
     exactly_once       writes carry commit tokens, which settle unknown outcomes (see exactly_once): a statement
@@ -60,7 +61,7 @@ class Session:
 
     def __init__(
         self,
-        servers: Sequence[str],
+        servers: Sequence[str] | KnownCluster,
         database: str | None,
         *,
         limits: Limits | None = None,
@@ -148,6 +149,11 @@ class Session:
         return self._state.link.members
 
     @property
+    def cluster(self) -> KnownCluster:
+        """Which cluster this is. Give it to other sessions in place of `addresses`, which may go to other nodes."""
+        return self._state.link.cluster
+
+    @property
     def addresses(self) -> list[str]:
         """The addresses of all known nodes."""
         return self._state.link.addresses
@@ -188,7 +194,7 @@ class Session:
     def elsewhere(self, database: str, servers: Sequence[str] | None = None) -> Session:
         """A session with the same settings on another database, of this or another cluster. Raises as the constructor
         does."""
-        return self._like_this(servers or self.addresses, database, exactly_once=self.exactly_once)
+        return self._like_this(servers or self.cluster, database, exactly_once=self.exactly_once)
 
     @property
     def known_databases(self) -> list[str]:

@@ -8,9 +8,10 @@ from time import monotonic
 
 from ...errors import DatabaseError, NotSent
 from ...system.log import Logger
+from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
 from ..node.connection import Connection
-from ..quirks.declared_types import FIRST_LOOK, DeclaredTypes
+from ..quirks.declared_types import FIRST_LOOK, SCHEMA_VERSION, DeclaredTypes
 from ..quirks.releases import KEEPS_TRANSACTIONS
 from ..routing.link import Link
 from ..routing.lost_locks import how_to_release
@@ -99,12 +100,34 @@ class State:
             self.lose(NotSent("the connection was closed", node=connection.address))
         elif monotonic() - connection.last_used >= _IDLE:
             try:
-                if self.transaction.is_open or self.link.is_bare:  # reading could make it impossible to write later
-                    connection.reset_session()
-                else:
-                    self.declared.look(connection)
+                self._check_after_pause(connection)
             except DatabaseError as error:
                 self.drop_if_closed(error)  # otherwise the node is there, and refuses only the question
+
+    def _check_after_pause(self, connection: Connection) -> None:
+        """The members are asked for first, because a node still knows them if it leads no longer."""
+        may_read = not (
+            self.transaction.is_open or self.link.is_bare
+        )  # reading could make it impossible to write later
+        question = QuerySql(0, SCHEMA_VERSION) if may_read else Leader()
+        connection.foresee((Cluster(), 0), (question, 0))
+        self.link.follow_members(connection)
+        if may_read:
+            self.declared.look(connection)
+        else:
+            connection.reset_session()
+
+    def follow_members(self, begun: float) -> None:
+        """After a statement that has `begun` at this time, ask for the members if that is due. They are needed when
+        this connection is lost."""
+        connection = self.link.connection
+        if connection is None or not self.link.members_are_old(begun) or self.transaction.is_open:
+            return
+        if connection.is_valid() and not connection.has_sent_ahead:
+            try:
+                self.link.follow_members(connection)
+            except DatabaseError as error:
+                self.drop_if_closed(error)
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,

@@ -15,7 +15,7 @@ from select import POLLOUT
 from time import monotonic
 from typing import Any
 
-from ...errors import ConfigurationError, NodeUnreachable, reason_of
+from ...errors import ConfigurationError, InterfaceError, NodeUnreachable, reason_of
 from ...system.deadline import Deadline
 from ...system.interrupts import wait
 from ...system.log import Logger
@@ -63,6 +63,19 @@ class Tls:
     def __bool__(self) -> bool:
         """Whether any setting needs TLS."""
         return any((self.cert, self.key, self.ca, self.pin, self.server_name, self.insecure))
+
+
+def is_same_endpoint(first: str, second: str) -> bool:
+    """Whether these are two names for one address, such as localhost:9001 and 127.0.0.1:9001."""
+    return bool(_endpoints(first) & _endpoints(second))
+
+
+def _endpoints(address: str) -> set[object]:
+    try:
+        host, port = split_address(address)
+        return {entry[4][:2] for entry in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
+    except (OSError, UnicodeError, InterfaceError):
+        return set()
 
 
 def split_address(address: str) -> tuple[str, int]:

@@ -9,8 +9,8 @@ import pytest
 from dqshell import errors
 from dqshell.driver import VOTER, ServerInfo
 from dqshell.driver.bulk.insert import Bulk
+from dqshell.driver.routing import named_servers
 from dqshell.driver.routing.cluster_cache import Databases
-from dqshell.driver.routing.link import Link
 from dqshell.driver.routing.stale_reads import Voters
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.sqltext.statement import Statement
@@ -75,7 +75,10 @@ def test_the_voters_are_asked_along_with_a_new_connection_only_for_a_read(sim, m
 
 @pytest.mark.parametrize("second", [N2, N4])
 def test_a_named_server_of_another_cluster_stops_a_write_but_not_a_read(sim, monkeypatch, second):
-    monkeypatch.setattr(Link, "_ask_stranger", lambda _link, node: (node, node, [ServerInfo(9, node, VOTER)]))
+    def alone(_network, _seconds, node):
+        return named_servers.Answer(node, node, [ServerInfo(9, node, VOTER)])
+
+    monkeypatch.setattr(named_servers, "_ask", alone)
     with sim.session().elsewhere("db", [N1, second]) as session:
         session.run(SELECT)
         with suppress(errors.Refused):

@@ -6,8 +6,8 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver import Limits
+from dqshell.driver.routing import named_servers
 from dqshell.driver.routing.cluster_cache import Databases
-from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt
@@ -191,9 +191,9 @@ def test_a_later_claim_is_not_repeated_on_another_cluster(sim, doubt):
 
 def test_a_doubt_is_not_settled_on_a_member_that_was_recovered_alone(sim, doubt, monkeypatch):
     sim.members = members(N1)
-    monkeypatch.setattr(Link, "_ask_stranger", lambda _link, address: (address, N2, members(N1, N2)))
-    with pytest.raises(errors.Refused):
-        settle_later(doubt, [], Limits(), sim.network, sim.told)
+    monkeypatch.setattr(named_servers, "_ask", lambda *given: named_servers.Answer(given[-1], N2, members(N1, N2)))
+    with pytest.raises(errors.Refused, match="two clusters"):
+        settle_later(doubt, [N1], Limits(), sim.network, sim.told, are_named=True)
     assert sim.count(CLAIM) == 0
 
 

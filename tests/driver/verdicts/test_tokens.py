@@ -446,7 +446,7 @@ def test_a_stored_doubt_has_all_that_is_needed_to_settle_it(doubt):
     [
         ("db", [N1, N2, N4], True),
         ("db", [N1, N4, N5], False),
-        ("db", [N1, N2, N4, N5], False),
+        ("db", [N1, N2, N4, N5], True),
         ("other", [N1, N2, N3], False),
     ],
 )
@@ -515,7 +515,7 @@ def test_a_doubt_is_claimed_once_although_the_session_finds_it_in_the_journal_to
     [
         ([N1, N2, N3], [N1, N2, N3], True, Fate.APPLIED),
         ([N1, N2, N3], [N1, N2, N4], False, Fate.UNTOLD),
-        ([N1, N2], [N1, N4, N5], False, Fate.UNTOLD),
+        ([N1, N2], [N1, N4, N5], False, errors.Refused),
         ([N1, N2, N3], [N1, N4, N5], True, Fate.APPLIED),
         ([N1, N2, N3], [N1, N4, N5], False, errors.Refused),
         ([N1, N2, N3], [N1, N4, N5], None, errors.Refused),
@@ -528,7 +528,7 @@ def test_a_doubt_is_settled_later_only_on_the_cluster_that_it_came_from(sim, dou
     if not has_row:
         sim.sqlite.execute(f"DROP TABLE {TABLE}" if has_row is None else f"DELETE FROM {TABLE}")
     sim.requests.clear()
-    settle = partial(settle_later, doubt, [N4] if N1 not in now else [], Limits(), sim.network, sim.told)
+    settle = partial(settle_later, doubt, now, Limits(), sim.network, sim.told, are_named=True)
     if expected is errors.Refused:
         with pytest.raises(errors.Refused):
             settle()
@@ -536,6 +536,14 @@ def test_a_doubt_is_settled_later_only_on_the_cluster_that_it_came_from(sim, dou
     else:
         assert (settle(), settle()) == (expected, expected)
     assert not any(stream.database for stream in sim.streams)
+
+
+def test_a_first_node_with_only_new_members_is_not_asked_about_a_doubt_unless_it_is_named(sim, doubt):
+    sim.members, sim.down = members(N1, N4, N5), {N2, N3}
+    sim.requests.clear()
+    with pytest.raises(errors.Refused) as caught:
+        settle_later(doubt, [], Limits(), sim.network, sim.told)
+    assert (caught.value.message, sim.requests) == (Facts(N1, "ANOTHER cluster", "-s"), [])
 
 
 def test_a_session_removes_its_row_and_old_ones_at_its_end_and_commits_nothing_else(sim, once):

@@ -10,6 +10,7 @@ from ....errors import (
     Busy,
     ConfigurationError,
     DatabaseError,
+    NoLeader,
     OperationalError,
     ProgrammingError,
     Refused,
@@ -21,7 +22,9 @@ from ....system.log import Logger
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
-from ...routing.cluster_identity import another_cluster, half_remain, keys, shared
+from ...routing.cluster_identity import another_cluster, keys, same_cluster
+from ...routing.known_cluster import KnownCluster
+from ...routing.leader import Search
 from ...routing.link import Link
 from ...routing.lost_locks import needs_restart
 from ...routing.network import Limits, Listener, Network
@@ -132,7 +135,6 @@ class Doubts:
 
     def _read_journal(self) -> None:
         assert self._journal is not None
-        known = {(member.id, member.address) for member in self._link.members}
         try:
             doubts, flaws = self._journal.doubts()
         except ConfigurationError as error:
@@ -141,11 +143,10 @@ class Doubts:
             self._listener.notice(flaw.message)
         ours = {repr(doubt.token) for doubt in self._kept}
         for doubt in doubts:
-            shared = known & set(doubt.members)
             if repr(doubt.token) in ours:
                 continue
-            # The journal may have doubts of other clusters. Ours is the one that still has most of the members.
-            if doubt.database == self._database and len(shared) * 2 > len(doubt.members):
+            # The journal may have doubts of other clusters.
+            if doubt.database == self._database and same_cluster(_members_of(doubt), self._link.members):
                 self._kept.append(doubt)
 
 
@@ -165,37 +166,62 @@ def _settle_by(deadline: Deadline, doubt: Doubt, connection: Connection, reply_t
             return None
 
 
-def settle_later(doubt: Doubt, addresses: Sequence[str], limits: Limits, network: Network, listener: Listener) -> Fate:
+def settle_later(
+    doubt: Doubt,
+    addresses: Sequence[str],
+    limits: Limits,
+    network: Network,
+    listener: Listener,
+    are_named: bool = False,
+) -> Fate:
     """Settle a doubt that an earlier session has left, on the cluster that it used. `addresses`: more nodes of that
-    cluster.
+    cluster. If the user has named them just now, they are also tried when the recorded members lead to no leader.
 
-    It is the same cluster if half of its members are still there. If most were replaced, one of them and the session's
-    row are enough. Raises Error if the doubt cannot be settled now, and Refused if this is another cluster.
+    If most members were replaced, one of them and the session's row must be there. Raises Error if the doubt cannot be
+    settled now, and Refused if this is another cluster.
     """
-    link = Link([*doubt.addresses, *addresses], doubt.database, limits, network, listener, same_cluster_only=True)
-    before = [ServerInfo(id, address, VOTER) for id, address in doubt.members]
+    before = _members_of(doubt)
+    servers = [*doubt.addresses, *addresses]
 
-    def refusal(members: Sequence[ServerInfo]) -> Refused:
+    def refusal(message: str, how_to_name: str = "") -> Refused:
+        sessions = shell_command("dqshell", "sessions", "--", doubt.database)
         return Refused(
-            f"{another_cluster(before, members)}. If it is the same cluster with new members, this shows the last "
-            f"transaction of this session: {shell_command('dqshell', 'sessions', '--', doubt.database)}"
+            f"{message}. If it is the same cluster with new members, {how_to_name}this shows the last transaction of "
+            f"this session: {sessions}"
         )
 
-    def may_open(_address: str, members: Sequence[ServerInfo]) -> bool:
-        if not shared(before, members):
-            raise refusal(members)  # before a database of this name is created there
-        return True
-
-    link.may_open = may_open
+    try:
+        leader, members = _leader_of(KnownCluster(servers, before), limits, network)
+    except (NoLeader, Refused) as error:
+        if are_named:
+            leader, members = _leader_of(KnownCluster(addresses), limits, network)
+        elif isinstance(error, Refused):
+            raise refusal(error.message, "name one of its nodes with -s. Or ") from None
+        else:
+            raise
+    if keys(before).isdisjoint(keys(members)):
+        raise refusal(another_cluster(leader, before, members))  # before a database of this name is created there
+    link = Link(KnownCluster(servers, members), doubt.database, limits, network, listener, same_cluster_only=True)
     try:
         connection = link.get()
-        if not half_remain(keys(before), keys(link.members)):
+        if not same_cluster(before, members):
             link.check_strangers()  # a member that was recovered alone has the row, too
             if not _has_row(connection, doubt.token):
-                raise refusal(link.members)
+                raise refusal(another_cluster(leader, before, members))
         return Doubts(doubt.database, link).settle(doubt, link.get)
     finally:
         link.drop("settled", quietly=True)
+
+
+def _leader_of(cluster: KnownCluster, limits: Limits, network: Network) -> tuple[str, list[ServerInfo]]:
+    """The leader's address, and its members. Raises NoLeader, Refused."""
+    search = Search(cluster.addresses, network, cluster=cluster)
+    with search.run(limits.wait) as leader:
+        return leader.address, search.members
+
+
+def _members_of(doubt: Doubt) -> list[ServerInfo]:
+    return [ServerInfo(id, address, VOTER) for id, address in doubt.members]
 
 
 def _has_row(connection: Connection, token: CommitToken) -> bool:

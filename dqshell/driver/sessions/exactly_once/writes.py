@@ -52,7 +52,7 @@ class ExactlyOnce:
         self.create = CREATE
         self._database = database
         self._link = link
-        link.same_cluster_only = True  # another cluster cannot settle the doubts of this one
+        link.cluster.same_cluster_only = True  # another cluster cannot settle the doubts of this one
         self._consent = consent
         self._doubts = Doubts(database, link, journal)
         self._session = ""  # the session's id, once its row exists

@@ -1,0 +1,187 @@
+"""Hold which cluster is meant, and sort the nodes that answer into its members and strangers.
+
+At first, the cluster is that of the servers which the user has named. Once a leader has told its members, they take
+the place of those servers. The search for the leader and the probes of all nodes both sort by this table:
+
+    a node                                            is
+    that was named, if no members are known yet       one of ours, unless a cluster.yaml has another id for it
+    that lists the same cluster as one of ours does   one of ours; so an old list can lead to the present one
+    with any other list                               a stranger. Nothing is sent to it, or to the members that it lists
+    without a list                                    neither: it is new, or a spare that has never got any data
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+
+from ...errors import Refused
+from ...system.shell_command import shell_command
+from ...wire.messages import VOTER, ServerInfo
+from .cluster_identity import another_cluster, descends_from, same_cluster
+
+
+class KnownCluster:
+    """The cluster that is meant.
+
+    servers            the addresses that the user has named, without those that have left the cluster since
+    members            as its leader listed them last; none before the first contact
+    listed             the servers by their ids, as far as the user's cluster.yaml has them
+    same_cluster_only  never go on with a cluster that has taken its place (see Census.successor)
+
+    Threads may share it, because its lists are replaced, and never changed.
+    """
+
+    def __init__(
+        self,
+        servers: Iterable[str],
+        members: Iterable[ServerInfo] = (),
+        *,
+        listed: Mapping[int, str] | None = None,
+        same_cluster_only: bool = False,
+    ) -> None:
+        self.servers = list(dict.fromkeys(servers))
+        self.members = list(members)
+        self.listed = listed or {}
+        self.same_cluster_only = same_cluster_only
+
+    @property
+    def addresses(self) -> list[str]:
+        """Those of the members, and then the other servers."""
+        return list(dict.fromkeys([*(member.address for member in self.members), *self.servers]))
+
+    def copy(self, *, same_cluster_only: bool) -> KnownCluster:
+        return KnownCluster(self.servers, self.members, listed=self.listed, same_cluster_only=same_cluster_only)
+
+    def follow(self, members: Sequence[ServerInfo], strangers: Collection[str] = ()) -> None:
+        """Take note of the members that the leader lists now.
+
+        A member's address no longer names this cluster once that member has left, or one of the `strangers` has it.
+        """
+        staying = {member.address for member in members}.difference(strangers)
+        given_up = {member.address for member in self.members} - staying
+        self.servers = [server for server in self.servers if server not in given_up]
+        self.members = list(members)
+
+    def forget(self, id: int) -> None:
+        """Take note that we remove this member, because a first node that is left alone looks like a new cluster."""
+        self.follow([member for member in self.members if member.id != id])
+
+
+class Census:
+    """The lists of members that nodes give during one search or probe, and which of them are of the `cluster`.
+
+    own        the lists of its members, by their addresses
+    strangers  the lists of other nodes
+    has_moved  the cluster that has taken its place is meant now; see `move_to`
+    """
+
+    def __init__(self, cluster: KnownCluster) -> None:
+        self._cluster = cluster
+        self._known = self._known_at_first = cluster.members
+        self._trusted_servers = [] if self._known else cluster.servers
+        self._listed = [ServerInfo(id, at, VOTER) for id, at in cluster.listed.items() if at in self._trusted_servers]
+        self._lists: dict[str, list[ServerInfo]] = {}
+        self._has_leader: dict[str, bool] = {}  # for each node whose last answer had a list
+        self.own: dict[str, list[ServerInfo]] = {}
+        self.strangers: dict[str, list[ServerInfo]] = {}
+        self.has_moved = False
+
+    def add(self, address: str, members: list[ServerInfo], has_leader: bool) -> None:
+        """Take note of a node's answer. `has_leader`: it leads, or names a leader. If it has failed, its last list
+        stays."""
+        if not members:
+            self._has_leader.pop(address, None)
+            return
+        self._has_leader[address] = has_leader
+        if members != self._lists.get(address):
+            self._lists[address] = members
+            self._sort()
+
+    def _sort(self) -> None:
+        own = {address for address in self._lists if self._is_as_named(address)}
+        trusted = [self._known, *(self._lists[address] for address in own)]
+        while trusted:
+            members = trusted.pop()
+            for address, listed in self._lists.items():
+                if address not in own and same_cluster(members, listed):
+                    own.add(address)
+                    trusted.append(listed)
+        self.own = {address: listed for address, listed in self._lists.items() if address in own}
+        self.strangers = {address: listed for address, listed in self._lists.items() if address not in own}
+
+    def _is_as_named(self, address: str) -> bool:
+        """Whether it is a named server that does not contradict the id with which it was named."""
+        if address not in self._trusted_servers:
+            return False
+        named = {member.id for member in self._listed if member.address == address}
+        return not named or all(member.id in named for member in self._lists[address] if member.address == address)
+
+    @property
+    def in_other_clusters(self) -> list[str]:
+        """The strangers that have a leader. Any other may be one of our spares, whose list nobody updates."""
+        return [address for address in self.strangers if self._has_leader.get(address)]
+
+    @property
+    def answering(self) -> set[str]:
+        """The nodes of our cluster that have answered the last question."""
+        return self.own.keys() & self._has_leader.keys()
+
+    def followers(self, members: Sequence[ServerInfo]) -> list[str]:
+        """The nodes that name a leader, and have its list of `members`. A removed node keeps its old list."""
+        return [address for address, listed in self.own.items() if self._has_leader.get(address) and listed == members]
+
+    @property
+    def members(self) -> list[ServerInfo]:
+        """Those that were known before, or else those of the first server that has answered, or of the cluster.yaml."""
+        return self._known or next(iter(self.own.values()), self._listed)
+
+    def successor(self) -> str | None:
+        """A node of the cluster that has taken the place of ours, if there is one. Ask once all nodes were heard.
+
+        That is a cluster which descends from ours, or one that was rebuilt at a named address. There is none while
+        another of our members answers.
+        """
+        trusted = [self._known, *self.own.values()]
+        answering = self.answering.intersection(member.address for members in trusted for member in members)
+        voters = {member.address for member in self.members if member.role == VOTER}
+        for address in self.in_other_clusters:
+            listed = self.strangers[address]
+            addresses = {member.address for member in listed}
+            if answering <= addresses and any(descends_from(members, listed) for members in trusted):
+                return address
+            # A voter that is only silent may come back.
+            all_are_replaced = not self.answering and voters <= addresses.union(self.in_other_clusters)
+            if all_are_replaced and address in self._cluster.servers:
+                return address
+        return None
+
+    @property
+    def may_move(self) -> bool:
+        return not (self.has_moved or (self._cluster.same_cluster_only and self._known))
+
+    def move_to(self, address: str) -> None:
+        """From now on, the cluster of this stranger is meant."""
+        self._known, self._trusted_servers = self.strangers[address], []
+        self.has_moved = True
+        self._sort()
+
+    def refusal(self, stranger: str) -> Refused:
+        """The error for a search that has found only the cluster of this stranger."""
+        return Refused(
+            another_cluster(stranger, self.members, self.strangers[stranger]),
+            advice="Nothing was sent to it. If it is the cluster that you want, connect anew, with "
+            f"{shell_command('-s', stranger)}.",
+        )
+
+    def agrees_with(self, members: Sequence[ServerInfo]) -> bool:
+        """Whether the cluster with these members is the only one that can be meant. Named servers may be of several."""
+        named = [listed for address, listed in self.own.items() if self._is_as_named(address)]
+        return all(same_cluster(listed, members) for listed in named)
+
+    def tell_members(self, members: Sequence[ServerInfo]) -> None:
+        """Let the cluster follow the list of the leader, unless another thread has done so in the meantime.
+
+        It does not leave known members for a successor: only a session does that, and tells its user.
+        """
+        if self._cluster.members is self._known_at_first and not (self.has_moved and self._known_at_first):
+            self._cluster.follow(members, self.in_other_clusters)

@@ -1,0 +1,64 @@
+"""Check that the named servers belong to one cluster. If not, writes would go to whichever leader answers first."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import NamedTuple
+
+from ...errors import Error, Refused
+from ...system.shell_command import shell_command
+from ...system.threads import ask_all
+from ...wire.messages import VOTER, Cluster, Leader, ServerInfo
+from .cluster_identity import same_cluster
+from .network import Network
+
+
+class Answer(NamedTuple):
+    """What a server says: the address of its leader, or "", and its members. Both are empty if it is silent."""
+
+    address: str
+    leader: str
+    members: list[ServerInfo]
+
+
+def check_servers(
+    servers: Sequence[str], leader: str, members: Sequence[ServerInfo], network: Network, seconds: float
+) -> None:
+    """Raise Refused if one of these servers, which the `leader` does not list, belongs to another cluster."""
+    answers: dict[str, Answer] = {}
+    for answer in ask_all(partial(_ask, network, seconds), servers, seconds):
+        answers[answer.address] = answer
+    for answer in answers.values():
+        if _is_of_another_cluster(answer, leader, members, answers):
+            raise Refused(
+                f"{leader} and {answer.address} belong to two clusters, and both are named",
+                advice="Name servers of one cluster only: "
+                f"{shell_command('-s', leader)} or {shell_command('-s', answer.address)}.",
+            )
+
+
+def _is_of_another_cluster(
+    answer: Answer, leader: str, members: Sequence[ServerInfo], answers: Mapping[str, Answer]
+) -> bool:
+    """A removed node keeps its old list, but no leader is elected with that."""
+    if not answer.members:
+        return False
+    if answer.leader == leader:
+        return not same_cluster(answer.members, members)  # behind a tunnel, another node may have that address
+    if answer.leader:
+        # After a recovery, `leader` may be alone while the others still list it.
+        is_listed = any(member.address == answer.address for member in answer.members)
+        return is_listed or not same_cluster(answer.members, members)
+    voters = [member.address for member in answer.members if member.role == VOTER]
+    agreeing = [address for address in voters if address in answers and answers[address].members == answer.members]
+    return 2 * len(agreeing) > len(voters)  # they are about to elect a leader
+
+
+def _ask(network: Network, seconds: float, address: str) -> Answer:
+    try:
+        with network.connect(address, seconds) as connection:
+            connection.foresee((Leader(), 0), (Cluster(), 0))
+            return Answer(address, connection.leader().address, connection.cluster())
+    except Error:
+        return Answer(address, "", [])

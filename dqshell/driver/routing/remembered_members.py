@@ -1,0 +1,98 @@
+"""Reach a cluster through the members that were seen last time, if none of the named servers answers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from time import monotonic
+
+from ...errors import NoLeader, Refused
+from ...system.log import Logger
+from ...wire.messages import ServerInfo
+from ...wording import plural
+from ..node.connection import Connection
+from ..transport.dial import is_same_endpoint
+from .cluster_identity import keys
+from .known_cluster import Census, KnownCluster
+from .leader import Search
+from .network import Network
+
+_log = Logger(__name__)
+
+_SILENCE_SECONDS = 1.0  # then other members than the named ones are asked. A machine that is off gives no answer
+
+
+def remember(
+    network: Network, servers: Sequence[str], leader: str, members: Sequence[ServerInfo], census: Census | None = None
+) -> None:
+    """Note the members that the leader lists. The servers lead to them later only if one of them is a member.
+
+    A removed node still leads to its former cluster while it runs, but its address may soon have another one.
+    """
+    if network.remembered is None:
+        return
+    followers = census.followers(members) if census else []
+    is_member = any(server in followers for server in servers) or bool(_members_at(servers, members))
+    network.remembered.note(servers if is_member else [leader], members)
+
+
+def remembered_cluster(network: Network, cluster: KnownCluster) -> KnownCluster | None:
+    """The cluster to which the named servers belonged last; None if it had no others, or its members are known."""
+    if network.remembered is None or cluster.members:
+        return None
+    others = network.remembered.others(cluster.servers)
+    return KnownCluster((), others, same_cluster_only=True) if others else None
+
+
+def still_belong(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> bool:
+    """Whether the servers are still members. A tunnel or a second address may be that of any, so then all must be."""
+    return keys(_members_at(servers, before) or before) <= keys(now)
+
+
+def _members_at(servers: Sequence[str], members: Sequence[ServerInfo]) -> list[ServerInfo]:
+    """The members that have these addresses, or else those to which these names resolve."""
+    named = [member for member in members if member.address in servers]
+    return named or [member for member in members if any(is_same_endpoint(member.address, one) for one in servers)]
+
+
+def search_with_others(
+    search: Callable[[KnownCluster], Search],
+    cluster: KnownCluster,
+    network: Network,
+    wait: float,
+    tell: Callable[[str], object],
+) -> Connection | None:
+    """Look for the leader through the named servers, and through the remembered members if none of them answers.
+
+    `tell` gets a notice if those were needed. Returns None if none are remembered, or there is no leader so far.
+    Raises NoLeader if nobody answers.
+    """
+    remembered = remembered_cluster(network, cluster)
+    if remembered is None:
+        return None
+    servers = cluster.servers
+    named = search(cluster)
+    begun = monotonic()
+    brief = min(max(wait, 0.0), _SILENCE_SECONDS)
+    try:
+        return named.run(brief, at_most=_SILENCE_SECONDS)
+    except NoLeader as error:
+        if any(verdict.answered for verdict in named.verdicts):
+            return None  # they are there, and the cluster only lacks a leader
+        failure = error
+    _log.info("none of the given servers answers, so the members that were seen last time are asked")
+    wider = search(remembered)
+    try:
+        connection = wider.run(max(wait - monotonic() + begun, brief))
+        if still_belong(servers, remembered.members, wider.members):
+            verb = plural(len(servers), "does", "do")
+            tell(f"{', '.join(servers)} {verb} not answer; found its cluster through the members seen last time")
+            return connection
+        connection.close()
+    except NoLeader:
+        if wider.census.answering:
+            raise
+    except Refused:
+        pass  # their addresses belong to another cluster by now
+    if len(named.verdicts) == len(servers):  # all have failed, so waiting longer for them makes no sense
+        raise failure
+    return None
