@@ -35,6 +35,7 @@ from .actors import Writer as ProgramWriter
 from .all_or_nothing import STEPS, AllOrNothing
 from .bare import ClusterLost, rows
 from .claims import Claims, Write
+from .decoy import decoy_beside
 from .tables import create_tables
 from .trouble import Trouble
 from .worlds import RealWorld
@@ -70,7 +71,7 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
         thread.start()
         return thread
 
-    with TemporaryDirectory(prefix="dqshell-soak-") as directory:
+    with TemporaryDirectory(prefix="dqshell-soak-") as directory, decoy_beside(cluster, claims):
         trouble = Trouble(cluster, chance("trouble"))
         homes = {name: Path(directory, name) for name in ("first", "second", "reader", "copier", "operator")}
         for home in homes.values():
