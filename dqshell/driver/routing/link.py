@@ -34,7 +34,6 @@ from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, ne
 from .cluster_identity import another_cluster
 from .known_cluster import KnownCluster
 from .leader import Search
-from .named_servers import check_servers
 from .network import Limits, Listener, Network
 from .remembered_members import remember, search_with_others
 from .stale_reads import Vote, Voters
@@ -178,6 +177,8 @@ class Link:
 
     def check_strangers(self) -> None:
         """Raise Refused if one of the `strangers` belongs to another cluster than the connected node."""
+        from .named_servers import check_servers  # most lists of servers have only members
+
         if self.address is not None:
             check_servers(self.strangers, self.address, self.members, self.network, _LOOK)
             self._asked.update(self.strangers)
