@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 from functools import partial
-from time import strftime
 
 from ...cluster.status.target import Target
 from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
-from ...errors import Cancelled, InterfaceError, Interrupted
+from ...errors import InterfaceError
 from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
-from ...system.interrupts import sleep
 from ...wording import counted
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command
 from ..framework.options import choose
 from ..framework.words import on_or_off
 from . import queries
-from .watching import Watch
+from .watching import watch
 
 _command = partial(dot_command, "Session")
 
@@ -257,27 +255,4 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
     Examples:
       .watch 2 SELECT count(*) FROM jobs
     """
-    try:
-        pause = float(seconds)
-    except ValueError:
-        pause = 0.0  # refused below
-    if not 0.1 <= pause <= 1e6:
-        raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
-    watch = Watch(shell, sql.rstrip().rstrip(";"))
-    shell.console.is_watching = True
-    try:
-        while True:
-            shell.console.line(strftime("-- %H:%M:%S"))
-            shell.console.flush()  # show the last result while the next answer is slow
-            try:
-                watch.run_once()
-            except Interrupted:
-                shell.failures.interrupted = True
-                return
-            shell.console.done()
-            sleep(pause)
-    except Cancelled:
-        shell.failures.interrupted = True
-        shell.console.say("")  # the terminal shows ^C
-    finally:
-        shell.console.is_watching = False
+    watch(shell, seconds, sql)

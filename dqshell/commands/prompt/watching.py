@@ -2,18 +2,49 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
+from time import strftime
 
+from ...driver import Value
 from ...driver.sessions.retry_rule import Attempts
-from ...errors import Error, ExitCode, NoLeader, Refused
+from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, NoLeader, Refused
+from ...system.interrupts import sleep
 from ..framework.dot_command import Shell
+
+
+def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None = None) -> None:
+    """Repeat a statement until Ctrl-C, which is no error. The interpreter then stops what follows. Raises Error."""
+    try:
+        pause = float(seconds)
+    except ValueError:
+        pause = 0.0  # refused below
+    if not 0.1 <= pause <= 1e6:
+        raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
+    rounds = Watch(shell, sql.rstrip().rstrip(";"), values)
+    shell.console.is_watching = True
+    try:
+        while True:
+            shell.console.line(strftime("-- %H:%M:%S"))
+            shell.console.flush()  # show the last result while the next answer is slow
+            try:
+                rounds.run_once()
+            except Interrupted:
+                return
+            shell.console.done()
+            sleep(pause)
+    except Cancelled:
+        shell.console.say("")  # the terminal shows ^C
+    finally:
+        shell.console.is_watching = False
 
 
 class Watch:
     """One statement that is run again and again."""
 
-    def __init__(self, shell: Shell, sql: str) -> None:
+    def __init__(self, shell: Shell, sql: str, values: Sequence[Value] | None = None) -> None:
         self._shell = shell
+        self._values = values
         self._sql = sql
         self._attempts = Attempts(shell.session.retry_rule)  # since its last success
         self._has_succeeded = False
@@ -24,7 +55,7 @@ class Watch:
             # If nobody led after the last failure, the statement could not be judged then.
             if objection := self._attempts.objection():
                 raise Refused(".watch has stopped", advice=objection)
-            self._shell.execute(self._sql)
+            self._shell.execute(self._sql, self._values)
         except Error as error:
             self._raise_if_final(error)
             self._shell.console.error(error)
