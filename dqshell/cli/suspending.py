@@ -4,6 +4,7 @@
     nothing, or an older server         nothing
     a result                            its rest goes into the temporary file, and is shown after `fg`
     a transaction that has only read    it gives up its snapshot, as when it is idle
+    a transaction that has written      a notice says that it blocks other writers
     a result that is being discarded    the program does not stop, and says so
 
 The handler may run in the middle of anything. So it leaves a session alone while that is in use, and writes its
@@ -19,7 +20,7 @@ from contextlib import ExitStack
 from time import monotonic
 
 from ..driver.node.cut_results import is_discarding
-from ..driver.sessions.background import Keeper, readers
+from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors import Cancelled, reason_of
 from ..system import interrupts
 
@@ -63,6 +64,8 @@ class Suspending:
                 self._notice(f"not suspended, because {obstacle}, and {_HARM}")
                 os.killpg(0, signal.SIGCONT)  # a pager, or the rest of a pipeline, has stopped already
             elif self._asked:
+                if blocks_writers():
+                    self._notice("the open transaction blocks other writers until you type fg, and COMMIT or ROLLBACK")
                 signal.signal(signal.SIGTSTP, signal.SIG_DFL)
                 signal.raise_signal(signal.SIGTSTP)  # returns when we are resumed
                 signal.signal(signal.SIGTSTP, self._on_stop)

@@ -50,8 +50,10 @@ class Screen:
         self._input = environment.stdin.fileno() if environment.stdin_is_terminal else None
         self._saved_modes: list[object] | None = None
         self._shown: list[str] = []
+        self._is_left = False
 
     def __enter__(self) -> Screen:
+        self._is_left = self._environment.keyboard.has_pressed(b"q")  # other waiting input is not for this screen
         self._earlier_handler = signal.signal(signal.SIGTSTP, self._suspend)
         self._take_over()
         return self
@@ -69,6 +71,8 @@ class Screen:
                 # Overwrite the old picture, and erase what is left of each line and of the screen.
                 text = "\x1b[H" + "\r\n".join(f"{line}\x1b[K" for line in lines) + "\x1b[J"
                 self._write(text.encode("utf-8", "replace"))
+            if self._is_left:
+                return True
             pause = min(end.left, _MOMENT)
             if wait(self._input, POLLIN, pause) and self._input is not None:
                 keys = os.read(self._input, 1024)

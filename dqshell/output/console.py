@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from threading import current_thread, main_thread
 from time import monotonic, strftime
@@ -34,6 +34,13 @@ Cell = str | int | float | bool | None | list[str] | list[Fields]
 _HELD_BACK = 0.05  # seconds for which rows may be buffered
 _RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light
 _CLEAR_LINE = "\r\x1b[K"
+
+YES = ("y", "yes")
+_NO = ("n", "no")
+
+
+class Declined(Refused):
+    """The user was asked, and has not agreed."""
 
 
 class SeenEnough(Exception):
@@ -442,17 +449,37 @@ class Console(Listener):
             else:
                 advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
-        self.say(f"{question}. Go on? [y/N] ", end="")
-        answer = b""
+        if self.ask(f"{question}. Go on? [y/N] ", YES + _NO) not in YES:
+            raise Declined("cancelled")
+
+    def ask(self, question: str, answers: Collection[str]) -> str | None:
+        """Ask on the terminal. Returns one of the `answers`; "" for any other, and None for Ctrl-D. Raises Cancelled.
+
+        Input that is already waiting answers only if it is a whole answer. Otherwise it goes on waiting.
+        """
+        keyboard = self.environment.keyboard
+        self.say("", end="")  # a pager has the terminal until the user leaves it
         asked = monotonic()
+        line = None
         try:
-            answer = self.environment.stdin.readline()
+            if (answer := keyboard.take_answer(answers)) is not None:
+                self.say(question + answer, end="")
+                return answer or None
+            begun = keyboard.take_beginning(answers)
+            self.say(question + begun, end="")
+            line = keyboard.read_answer()
         finally:
             self._time_in_questions += monotonic() - asked
-            if not answer:  # Ctrl-D or Ctrl-C leaves the cursor after the question
+            if line is None:  # only Enter moves the cursor below the question
                 self.say("")
-        if answer.strip().lower() not in (b"y", b"yes"):
-            raise Refused("cancelled")
+        if line is None:
+            return None
+        answer = (begun + line).strip().rstrip(";").lower()
+        if answer in answers:
+            return answer
+        if line.strip() and not line.strip().isalpha():  # it was meant for the prompt, which tells that it was not run
+            keyboard.waiting += f"{line}\n".encode("utf-8", "surrogateescape")
+        return ""
 
     def clock(self) -> float:
         """The time in seconds, without time spent waiting for the user's answers."""

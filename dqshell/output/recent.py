@@ -7,9 +7,10 @@ or is not applied if the transaction returns to an earlier savepoint.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from time import monotonic, time
 
+from ..driver import Value
 from ..driver.sessions.transaction import Transaction
 from ..errors import Error, Outcome
 from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
@@ -19,10 +20,12 @@ _LATER = 0.1  # seconds after its first rows from which a result counts as slow
 
 
 class RecentStatement:
-    """A statement that was run, with its outcome, its time, and the size of its result."""
+    """A statement that the user gave, with its outcome, its time, and the size of its result."""
 
     def __init__(self, statement: Statement, clock: Callable[[], float] = monotonic) -> None:
         self.statement = statement
+        self.sql = statement.sql
+        self.values: Sequence[Value] | None = None  # those that were given with it, rather than by .parameter
         self.outcome: Outcome | None = None  # None while it depends on the transaction
         self.node: str | None = None
         self.began = time()  # the time of day
@@ -30,6 +33,7 @@ class RecentStatement:
         self.rows: int | None = None  # the number of rows in its result; None if not counted, or if there are none
         self.changed: int | None = None  # the number of changed rows
         self.error = ""
+        self.was_run = True  # False if it was stopped before, or a command has stood in for it
         self.went_on = False  # whether the rest of the result took much longer than the first rows
         self._clock = clock
         self._begun = clock()
@@ -54,7 +58,7 @@ class RecentStatement:
 
 
 class Recent:
-    """The last KEPT statements of a session, oldest first."""
+    """The last KEPT statements of a session, oldest first, whether they ran, failed or were declined."""
 
     def __init__(self) -> None:
         self._done: deque[RecentStatement] = deque(maxlen=KEPT)
@@ -78,9 +82,25 @@ class Recent:
             self._undecided = True
         self._done.append(done)
 
+    def add_unsent(self, sql: str, outcome: Outcome = Outcome.NOT_APPLIED) -> None:
+        """Add a statement that no node has got. It may not even be one that can be parsed."""
+        done = RecentStatement(Statement(""))
+        done.sql, done.outcome, done.was_run = sql, outcome, False
+        self._done.append(done)
+
+    @property
+    def latest(self) -> RecentStatement | None:
+        """The last statement, for all commands that repeat, edit or save it."""
+        return self._done[-1] if self._done else None
+
+    def replace(self, unsent: RecentStatement | None) -> None:
+        """Remove a statement that was only added for a command to run it, if that has added it again."""
+        if unsent and unsent is not self.latest and unsent in self._done:
+            self._done.remove(unsent)
+
     def forget(self, sql: str) -> None:
-        """Remove the latest statement if it is this one, because its translation is run instead."""
-        if self._done and self._done[-1].statement.sql == sql:
+        """Remove the latest statement if it is this one, because it was not given by the user, or is added anew."""
+        if self._done and self._done[-1].sql == sql:
             self._done.pop()
 
     def last(self, count: int, transaction: Transaction) -> list[RecentStatement]:

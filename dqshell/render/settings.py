@@ -63,7 +63,7 @@ class Settings:
         self.word_wrap = False  # prefer to wrap between words
         self.quote = False  # the cells are SQL literals
         self.exact_widths = False  # columns are as wide as all cells need, not only those of the first rows
-        self.numbers_right = False  # columns that have only numbers are aligned to the right
+        self.numbers = ""  # "right" or "left" for columns that have only numbers, or "" for the mode's own way
         self.max_width: int | None = None  # the cells of the screen, into which the mode auto fits a result
         self.cell_width: Callable[[str], int] = cell_width  # the cells that a text takes on a terminal
         # For values that readers may misunderstand:
@@ -92,6 +92,13 @@ class Settings:
     def is_table(self) -> bool:
         """Whether the mode aligns columns, so that its lines must not be folded. auto fits the screen by itself."""
         return self.mode != "auto" and (self.mode in _TABLES or self.mode in TABULATE_MODES)
+
+    @property
+    def numbers_right(self) -> bool:
+        """Whether columns that have only numbers are aligned to the right. The modes of sqlite3 must be told to."""
+        if self.numbers:
+            return self.numbers == "right"
+        return self.mode == "auto" and self.for_terminal
 
     def set_mode(self, name: str, table: str = "table", options: Mapping[str, Any] = {}) -> None:
         """Change the mode, and the settings that depend on it, as `.mode` does in sqlite3.
@@ -139,7 +146,7 @@ class Settings:
                 self.word_wrap = value != "off"
         self.wrap = options.get("wrap", 60)
         self.exact_widths = "exact_widths" in options
-        self.numbers_right = options.get("numbers") == "right"
+        self.numbers = options.get("numbers", "")
 
     def __str__(self) -> str:
         """The mode, the options that sqlite3's `.mode` shows, and other options that differ from their defaults."""
@@ -150,8 +157,8 @@ class Settings:
             words += ["--wrap", str(self.wrap), "--wordwrap", word_wrap, quoting]
             if self.exact_widths:
                 words += ["--exact-widths"]
-            if self.numbers_right:
-                words += ["--numbers", "right"]
+            if self.numbers == ("left" if self.mode == "auto" and self.for_terminal else "right"):
+                words += ["--numbers", self.numbers]
         if self.big_integers_as_text:
             words += ["--big-ints", "text"]
         if self.blobs:

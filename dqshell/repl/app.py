@@ -1,8 +1,7 @@
-"""Run the prompt: read input, pass it to the interpreter, and show how the cluster and the session are."""
+"""Run the prompt: read input, have it run, and show how the cluster and the session are."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -10,25 +9,28 @@ from prompt_toolkit.input import Input
 from prompt_toolkit.output import Output
 
 from ..commands.framework.call import Quit
-from ..commands.framework.dot_command import DotCommandSpec, named
-from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.catalog import ClusterCommand
-from ..commands.prompt.other_shells import from_mysql
 from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
-from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
-from ..output.recent import RecentStatement
-from ..sql.script import DotCommand, Item, Script
-from ..sqltext.splitter import UnreadableScript
-from ..sqltext.tokens import tokens
+from ..errors import Cancelled, InterfaceError
 from ..system.deadline import Deadline
 from ..system.interrupts import note
+from ..system.keyboard import LONGEST_LINE_BYTES
 from ..system.shell_command import GIVEN
+from ..wording import counted, plural
 from .appearance import prompt
 from .catalog import matching
 from .editor import Editor, PlainEditor
 from .ending import orderly_ends
-from .input import asks_for_help, ended, has_many_statements, interruption, is_complete, is_quit, unknown_word
+from .input import (
+    as_text,
+    interruption,
+    is_complete,
+    is_quit,
+    items_of,
+)
+from .paste import drop_rest
+from .runner import Runner
 from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster
 
 if TYPE_CHECKING:
@@ -37,12 +39,10 @@ if TYPE_CHECKING:
     from .background import Background
 
 
-# What may change the names that completion offers, or show the user names that another client has made.
-_SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
 # In psql, these mean the unfinished statement. Here they would run the one before it again.
 _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
-_SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
-_SCHEMA_COMMANDS_OF_PSQL = r"\e \edit \copy \i \include \ir \include_relative \d \dt".split()
+
+_COMMIT, _ROLL_BACK, _STAY = ("c", "commit"), ("r", "rollback", "roll back"), ("s", "stay")
 
 _LOOK = 0.2  # seconds between two looks at a query that delays the end
 _WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
@@ -60,10 +60,9 @@ class Prompt:
         self._background = background
         self._interpreter = background.interpreter
         self._console = console = background.console
+        self._runner = Runner(background)
         self._unfinished = ""  # the statement in which a command was typed
-        self._is_outcome_unknown = False  # whether the outcome of the last statement is unknown
         self._has_come_back = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
-        self._is_working = False  # whether input is being run
         self._is_private = False  # whether that input stays out of the history, as after a leading space
         self._private_sql: str | None = None  # the last statement that such input has run
         console.on_edited = self._add_edited_to_history
@@ -96,23 +95,25 @@ class Prompt:
         """Interrupt the input that is being run, and end the prompt afterwards. Returns False if there is none."""
         self._console.environment.is_ending = True
         self._console.works_on = False
-        if self._is_working:
+        if self._runner.is_working:
             self._console.end_pager()
             note()
-        return self._is_working
+        return self._runner.is_working
 
     def _run_until_left(self) -> None:
         self._greet()
         try:
             for notice in self._console.preferences.notices:
                 self._console.notice(notice)
-            run_startup(
-                self._console.preferences.startup(self._console.cluster), self._run, self._can_run, self._console
-            )
+            commands = self._console.preferences.startup(self._console.cluster)
+            if not run_startup(commands, self._runner.run, self._can_run, self._console):
+                self._runner.must_stop = True
             goes_on = True
         except Quit:
             goes_on = not self._may_leave()
         while goes_on and not self._console.environment.is_ending:
+            if self._runner.must_stop:
+                self._stop_paste()
             self._console.show_news()
             self._follow_colour()
             self._editor.apply_preferences()
@@ -135,7 +136,7 @@ class Prompt:
 
     def _can_run(self, text: str) -> bool:
         """Whether a startup command can run without a long wait for a leader. In an outage, the prompt is needed."""
-        if self._is_offline(text):
+        if self._runner.is_offline(items_of(text)):
             return True
         if self._console.view is None:
             with suppress(Cancelled):
@@ -165,6 +166,7 @@ class Prompt:
         if self._end_transaction() and self._wait_for_query():
             return True
         self._interpreter.left_with = None  # the exit code given to .exit
+        self._runner.must_stop = True
         return False
 
     def _wait_for_query(self) -> bool:
@@ -193,22 +195,20 @@ class Prompt:
         can_ask = environment.interactive and not environment.is_ending
         if not (interpreter.session.transaction.is_open and can_ask):
             return True
-        self._console.say("A transaction is open. Commit it, roll it back, or stay? [c/r/S] ", end="")
+        question = "A transaction is open. Commit it, roll it back, or stay? [c/r/S] "
         try:
-            answer = environment.stdin.readline()
-        except Cancelled:
-            answer = b"\n"  # Ctrl-C means to stay
-        if not answer:  # Ctrl-D again
-            self._console.say("")
+            answer = self._console.ask(question, _COMMIT + _ROLL_BACK + _STAY)
+        except Cancelled:  # Ctrl-C means to stay
+            return False
+        if answer is None:  # Ctrl-D again
             return True
-        choice = answer.strip().lower()[:1]
-        if choice == b"r":
-            self._run("ROLLBACK;")
+        if answer in _ROLL_BACK:
+            self._runner.run("ROLLBACK;")
             return True
-        if choice == b"c":
-            self._run("COMMIT;")
+        if answer in _COMMIT:
+            self._runner.run("COMMIT;")
             transaction = interpreter.session.transaction
-            if not (transaction.in_progress or self._is_outcome_unknown):
+            if not (transaction.in_progress or self._runner.is_outcome_unknown):
                 return True
         return False
 
@@ -221,29 +221,50 @@ class Prompt:
             text = self._editor.read(statement)
         except EOFError:
             return False
-        except KeyboardInterrupt:  # the user discards the line
+        except KeyboardInterrupt as interrupt:  # the user discards the line, or stops a paste between two statements
+            self._runner.must_stop = isinstance(interrupt, Cancelled)
+            return True
+        self._is_private = text.startswith(" ")
+        if self._console.environment.keyboard.has_cut_line:
+            self._refuse_cut_line()
             return True
         # A command that is typed in the middle of a statement is run, and the statement is offered again afterwards.
         if not is_complete(text) and (parts := interruption(text, self._is_command)):
             statement, text = parts
-            if is_complete(statement) or unknown_word(statement):
-                self._run(statement)
-            elif text.split()[0] in _ABOUT_LAST_STATEMENT:
+            if text.split()[0] not in ("\\r", "\\reset"):  # which discards the statement in psql
                 self._unfinished = f"{statement}\n"
+            if text.split()[0] in _ABOUT_LAST_STATEMENT:
                 advice = "End it with a semicolon first, or press F4 to edit it."
-                self._console.error(InterfaceError(f"{text} does not work on an unfinished statement", advice=advice))
+                self._runner.refuse(InterfaceError(f"{text} does not work on an unfinished statement", advice=advice))
                 return True
-            elif text not in ("\\r", "\\reset"):  # which discards the statement in psql
-                self._unfinished = f"{statement}\n"
         if is_quit(text):
             return False
-        self._is_private = text.startswith(" ")
-        before = self._last_done()
-        self._run_typed(text)
-        if self._is_private and self._last_done() != before:
+        before = self._interpreter.recent.latest
+        self._runner.run_typed(text)
+        if self._is_private and self._interpreter.recent.latest is not before:
             self._private_sql = last_statement(self._interpreter)
         self._has_come_back = False
         return True
+
+    def _refuse_cut_line(self) -> None:
+        reason = f"the terminal has cut off a line after {LONGEST_LINE_BYTES} bytes, so the input was not run"
+        self._runner.refuse(InterfaceError(reason, advice="Put it into a file, and run that with .read FILE."))
+        self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
+
+    def _stop_paste(self) -> None:
+        """Drop the input that waits behind a failure, a "no" or Ctrl-C. Say how much that is, and keep it."""
+        keyboard = self._console.environment.keyboard
+        self._runner.must_stop = keyboard.has_cut_line = False
+        items, self._interpreter.left_out = self._interpreter.left_out, []
+        rest = drop_rest(keyboard)
+        size = len(items) + rest.size
+        if not size:
+            return
+        text = f"{as_text(items)}\n{rest.text}".strip("\n")
+        message = f"{counted(size, 'statement')} after it {plural(size, 'was', 'were')} not run"
+        if way_back := self._editor.keep(text, self._is_private or rest.is_private):
+            message += f". {way_back}"
+        self._console.caveat(message)
 
     def _add_edited_to_history(self, text: str) -> None:
         """Add what `.edit` is about to run, unless it was made from a statement that the user has kept out."""
@@ -252,128 +273,11 @@ class Prompt:
         if not self._is_private:
             self._editor.add_to_history(text.strip())
 
-    def _run_typed(self, text: str) -> None:
-        """Run input, or what a word of another shell stands for."""
-        if unknown_word(text) and (command := from_mysql(self._interpreter, text)):
-            self._run(command)  # as SQL, a read-only session would refuse DESCRIBE
-        elif error := self._unknown_command(text):
-            self._console.error(error)
-        elif asks_for_help(text):
-            _, *topic = text.strip().rstrip(";").split()  # `help mode;`
-            command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
-            self._run(" ".join([command, *topic]))
-        else:
-            self._run(text)
-
-    def _unknown_command(self, text: str) -> InterfaceError | None:
-        """The error for input that cannot be SQL, and need not be sent to find out."""
-        word = unknown_word(text)
-        is_first = text.lstrip().startswith(word) and not has_many_statements(text)
-        if not word or not is_first or asks_for_help(text):
-            return None
-        return unknown_at_prompt(word, self._interpreter.commands)
-
     def _is_command(self, word: str) -> bool:
         """Whether `.word` is a command rather than the end of a name like `t.word`."""
         name, catalog = word[1:].lower(), self._background.catalog
         known = matching(catalog.relations, name, exact=True) or matching(catalog.columns, name, exact=True)
         return name in self._interpreter.commands and not known
-
-    def _dot_command(self, line: str) -> DotCommandSpec | None:
-        """The command at the beginning of this line; None if there is no such command."""
-        try:
-            return named(self._interpreter.commands, line.split(maxsplit=1)[0])
-        except Error:
-            return None
-
-    def _is_offline(self, text: str) -> bool:
-        """Whether this is a command that does not need the session, so that it need not wait."""
-        if not text.lstrip().startswith("."):
-            return False
-        command = self._dot_command(text)
-        return command is None or command.offline  # an unknown one only gives an error
-
-    def _may_change_schema(self, item: Item) -> bool:
-        if isinstance(item, DotCommand):
-            if item.text.split()[0] in _SCHEMA_COMMANDS_OF_PSQL:
-                return True
-            command = self._dot_command(item.text)
-            return command is not None and command.name in _SCHEMA_COMMANDS
-        return next(tokens(item.text), "") in _SCHEMA_VERBS
-
-    # Run it.
-
-    def _run(self, text: str) -> bool:
-        """Run complete input, and bring the prompt and the background up to date. Returns False after an error."""
-        interpreter = self._interpreter
-        text, is_vertical = ended(text) or (text, False)
-        items = list(_items_of(text))
-        has_many = sum(not isinstance(item, DotCommand) for item in items) > 1
-        interpreter.failures.interrupted = False
-        members = interpreter.session.members
-        before = self._last_done()
-        failures = interpreter.failures.count
-        has_succeeded = False
-        self._is_working = True
-        try:
-            if self._is_offline(text):
-                interpreter.run(text)
-            else:
-                with self._background.keeper.using(self._console.waiting):
-                    self._run_statements(text, is_vertical, has_many)
-                    self._reconnect(interpreter.exit_code)
-                    if self._console.must_be_fresh:
-                        interpreter.check_reads()
-                self._background.look_back()
-            has_succeeded = interpreter.failures.count == failures
-        except Cancelled:
-            if self._last_done() == before:  # otherwise its outcome was reported
-                self._console.error(Interrupted("interrupted while looking for the leader"))
-        finally:
-            self._is_working = False
-            is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
-            if is_unknown or self._last_done() != before:  # the `?` stays until another statement has run
-                self._is_outcome_unknown = is_unknown
-            interpreter.failures.forgive()  # input at a prompt does not affect the program's exit code
-        if self._console.environment.is_ending:
-            return False
-        if interpreter.failures.interrupted:
-            self._editor.discard_typed()
-        if interpreter.session.node is None or interpreter.session.members != members:
-            self._background.look_now()
-        self._background.read_names(anew=any(map(self._may_change_schema, items)))
-        return has_succeeded
-
-    def _run_statements(self, text: str, is_vertical: bool, has_many: bool) -> None:
-        """Run input, with one column per line if it `is_vertical`. If it `has_many` statements, errors say which."""
-        settings = self._console.settings
-        mode = settings.mode
-        if is_vertical:
-            settings.mode = "vertical"
-        try:
-            self._interpreter.run(text, names_lines=has_many)
-        finally:
-            if is_vertical:
-                settings.mode = mode
-
-    def _last_done(self) -> list[RecentStatement]:
-        return self._interpreter.recent.last(1, self._interpreter.session.transaction)
-
-    def _reconnect(self, code: ExitCode) -> None:
-        """Reconnect before the next statement, if the connection was cut.
-
-        The background does it instead if a search has just failed, would be useless, or must not delay the user.
-        """
-        if not self._interpreter.session.was_cut_off:
-            return
-        if self._interpreter.failures.interrupted or code is ExitCode.NO_LEADER:
-            return
-        view = self._console.view
-        if view is None or view.majority_answers:
-            try:
-                self._interpreter.session.connect()
-            except Error as error:
-                self._console.error(error)
 
     def _prompt(self, columns: int) -> StyleAndTextTuples:
         view = self._console.view
@@ -383,10 +287,6 @@ class Prompt:
         elif view.leader is not None:
             leader = view.leader.address
         own = self._console.preferences.text("prompt")
-        return prompt(self._interpreter.session, leader, self._is_outcome_unknown, self._console.cluster, columns, own)
-
-
-def _items_of(text: str) -> Iterator[Item]:
-    """The statements and commands that the interpreter will find in this input."""
-    with suppress(UnreadableScript):  # the interpreter reports it, and runs nothing behind it
-        yield from Script().feed(f"{text}\n;")
+        return prompt(
+            self._interpreter.session, leader, self._runner.is_outcome_unknown, self._console.cluster, columns, own
+        )

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ..config.schema import FLAG
 from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE
-from ..errors import Error, Interrupted
+from ..errors import Abandoned, Error, Interrupted
 from ..output.console import Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import Place
@@ -82,7 +82,7 @@ class PromptConsole(Console):
         if self._pager is None and self.on_terminal and self.environment.interactive and not self.is_watching:
             command = self._pager_command()
             if command:
-                self._pager = Pager(self.environment, command)
+                self._pager = Pager(self.environment, command, lambda: self.environment.keyboard.has_pressed(b"q"))
         if self._pager is not None:
             self.progress("")
             self._pager.has_table = self._shows_table
@@ -125,6 +125,10 @@ class PromptConsole(Console):
         if self._pager is not None and self._pager.is_open:
             with suppress(SeenEnough):
                 self._pager.write("(incomplete: leave the pager to see why)\n")
+        elif not (isinstance(error, (Interrupted, Abandoned)) or _in_background()):
+            # What was sent before this message belongs to the paste that it stops. What comes later is a reply to it,
+            # and so is all that follows a Ctrl-C, at which the terminal has dropped the earlier input.
+            self.environment.keyboard.collect(patiently=True)
         error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
         if isinstance(error, Interrupted) and error.may_still_run and self._session is not None:
             error = _for_this_release(error, self._session)

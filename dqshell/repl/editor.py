@@ -13,7 +13,7 @@ from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
 from prompt_toolkit.enums import EditingMode
 from prompt_toolkit.filters import Always
-from prompt_toolkit.input.typeahead import clear_typeahead
+from prompt_toolkit.input import create_input
 from prompt_toolkit.layout.processors import TabsProcessor
 from prompt_toolkit.output import ColorDepth
 from prompt_toolkit.output.defaults import create_output
@@ -21,13 +21,15 @@ from prompt_toolkit.output.defaults import create_output
 from ..cluster.status.naming import SELF
 from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
-from ..system.interrupts import forget, listen
+from ..system.interrupts import forget, listen, raise_if_interrupted
+from ..system.keyboard import CTRL_C, Keyboard
 from .appearance import forgotten, text_of, toolbar
 from .colours import InputLexer, style, without_colour
 from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
-from .input import cannot_go_on, interruption, is_complete, misplaced
-from .keys import IsCommand, key_bindings, load_history_before_keys
+from .input import IsCommand, ends_input, misplaced
+from .key_reader import KeyReader
+from .keys import handle_next_line, handle_waiting_keys, key_bindings
 from .ornaments import GuardedCompleter, GuardedLexer, GuardedSuggestions, Ornaments
 
 if TYPE_CHECKING:
@@ -52,21 +54,23 @@ class PlainEditor:
 
     def read(self, begun: str = "") -> str:
         """Read lines until the input is complete. `begun` has the lines above. Raises EOFError, Cancelled."""
-        lines = begun.splitlines()
+        keyboard = self._console.environment.keyboard
+        lines = begun.split("\n")[:-1]
         prompt = text_of(self._prompt(self._console.environment.width))
         try:
+            raise_if_interrupted()
             while True:
                 if lines:
                     prompt = "...> ".rjust(len(prompt))
-                self._console.say(prompt, end="")
-                line = self._console.environment.stdin.readline()
-                if not line:
-                    raise EOFError
-                lines.append(line.decode("utf-8", "surrogateescape").rstrip("\r\n"))
+                half_line = b"" if b"\n" in keyboard.waiting else keyboard.waiting
+                self._console.say(prompt + half_line.decode("utf-8", "replace"), end="")
+                was_in_paste = keyboard.is_in_paste
+                lines.append(keyboard.read_line().decode("utf-8", "surrogateescape"))
                 text = "\n".join(lines)
-                if is_complete(text) or cannot_go_on(text) or interruption(text, self._is_command):
+                is_pasted = was_in_paste or keyboard.is_in_paste
+                if keyboard.has_cut_line or ends_input(text, is_pasted, self._is_command):
                     return text
-                if message := misplaced(lines[-1]):
+                if not is_pasted and (message := misplaced(lines[-1])):
                     self._console.notice(message)
         except (EOFError, Cancelled):
             self._console.say("")
@@ -75,11 +79,15 @@ class PlainEditor:
     def apply_preferences(self) -> None:
         """There is nothing to choose."""
 
-    def discard_typed(self) -> None:
-        """The terminal has done it."""
-
     def add_to_history(self, text: str) -> None:
         """There is no history."""
+
+    def keep(self, text: str, is_private: bool) -> str:
+        """Keep input that was not run in the file of the history. Returns how to find it, or ""."""
+        if is_private:
+            return ""
+        history = open_history(self._console.notice, lambda: self._console.preferences.flag("history"))
+        return f"See the end of {history.path}" if history.store(text) else ""
 
 
 class Editor:
@@ -106,12 +114,16 @@ class Editor:
         self._theme_and_colour = ("", "")  # those in use; the colour is that of the cluster
         self._is_colourless = bool(console.environment.variables.get("NO_COLOR"))  # https://no-color.org
         continuation = Continuation()
-        history = open_history(
+        if input is not None:
+            console.environment.keyboard = Keyboard(input.fileno())
+        self._keyboard = console.environment.keyboard
+        self._reader = reader = KeyReader(input or create_input(), self._keyboard)
+        self._history = history = open_history(
             lambda message: console.announce(f"notice: {message}"), lambda: preferences.flag("history")
         )
         self._session: PromptSession[str] = PromptSession(
             multiline=True,
-            key_bindings=key_bindings(is_command, console.announce),
+            key_bindings=key_bindings(reader, is_command, console.announce),
             history=history,
             auto_suggest=GuardedSuggestions(ornaments, SuggestFromHistory()),
             prompt_continuation=ornaments.guarded(
@@ -125,10 +137,12 @@ class Editor:
             color_depth=ColorDepth.DEPTH_1_BIT if self._is_colourless else None,
             enable_suspend=True,
             tempfile_suffix=".sql",
-            input=input,
+            input=reader,
             output=output or create_output(always_prefer_tty=True),  # stdout is only for results
         )
         self.app = self._session.app
+        self.app.paste_mode = Always()  # a new line gets no indentation, which would become a part of a text
+        self.app.key_processor.after_key_press += lambda _: handle_next_line(self.app, reader)
         ornaments.protect(self.app)
         self.app.before_render += lambda app: self._fit_to_height(app.output.get_size().rows)
         self._apply_theme()
@@ -143,13 +157,19 @@ class Editor:
     def read(self, begun: str = "") -> str:
         """Read the next input. `begun` is already on the line.
 
-        Raises EOFError, and KeyboardInterrupt if the user discards the line.
+        Raises EOFError; KeyboardInterrupt if the user discards the line, and Cancelled for an earlier Ctrl-C.
         """
         # prompt_toolkit processes keys typed in advance before it disables echoing. Ctrl-L asks for the cursor's
         # position, and the answer would be echoed.
         handler = signal.getsignal(signal.SIGINT)
+        self._keyboard.collect()
+        self._keyboard.is_in_paste &= self._keyboard.has_text
         try:
             with self.app.input.raw_mode():
+                # From here on, Ctrl-C is a key. One that waits behind other lines must stop them, as the signal does.
+                raise_if_interrupted()
+                if CTRL_C in self._keyboard.waiting:
+                    raise Cancelled("interrupted")
                 return self._session.prompt(
                     lambda: self._prompt(self._columns),
                     default=begun,
@@ -157,13 +177,14 @@ class Editor:
                     set_exception_handler=False,
                 )
         finally:
+            self._reader.take_back()
             signal.signal(signal.SIGINT, handler)  # prompt_toolkit before 3.0.42 leaves another one
             listen()  # asyncio has redirected the signals in the meantime
             forget()
 
     def _before_keys(self) -> None:
         self._watch_background()
-        load_history_before_keys(self.app)
+        handle_waiting_keys(self.app, self._reader, self._keyboard.waiting)
 
     def _watch_background(self) -> None:
         """While the user types, show what has changed: news above the input, the rest in the prompt and toolbar."""
@@ -179,12 +200,13 @@ class Editor:
         loop.set_exception_handler(self._ornaments.handle)
         loop.add_reader(self._console.changed, refresh)
 
-    def discard_typed(self) -> None:
-        """Discard what was typed or pasted after an interrupt, as terminals do."""
-        clear_typeahead(self.app.input)
-
     def add_to_history(self, text: str) -> None:
-        self._session.history.append_string(text)
+        self._history.append_string(text)
+
+    def keep(self, text: str, is_private: bool) -> str:
+        """Make input that was not run the last entry of the history. Returns how to find it."""
+        self._history.remember(text, in_file=not is_private)
+        return "Ctrl-P brings it back"
 
     # Appearance.
 

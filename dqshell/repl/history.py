@@ -39,7 +39,7 @@ class InputHistory(History):
 
     def __init__(self, path: str, notice: Callable[[str], None], kept: Callable[[], bool]) -> None:
         super().__init__()
-        self._path = path
+        self.path = path
         self._notice = notice
         self._kept = kept
         self._entries: list[str] = []  # as they were when the prompt was opened
@@ -48,7 +48,7 @@ class InputHistory(History):
         self._reading.start()
 
     def _read(self) -> None:
-        data = b"".join(map(_tail_of, directories.copies(self._path)))
+        data = b"".join(map(_tail_of, directories.copies(self.path)))
         blocks = re.findall(r"(?m)(?:^\+[^\n]*\n?)+", data.decode("utf-8", "replace"))
         self._entries = [entry[1:].removesuffix("\n").replace("\n+", "\n") for entry in blocks]
         self._text = "".join(f"\n{entry}" for entry in self._entries)
@@ -59,26 +59,38 @@ class InputHistory(History):
 
     def append_string(self, string: str) -> None:
         if string.strip() and not string.startswith(" "):
-            self._reading.join()
-            self._text += f"\n{string}"
-            super().append_string(string)
+            self.remember(string)
+
+    def remember(self, entry: str, in_file: bool = True) -> None:
+        """Add an entry, however it begins."""
+        self._reading.join()
+        self._text += f"\n{entry}"
+        super().append_string(entry)
+        if in_file:
+            self.store(entry)
 
     def store_string(self, string: str) -> None:
-        if len(string) <= _LONGEST_ENTRY and without_keys(string) == string:
-            lines = "".join(f"+{line}\n" for line in string.split("\n"))
-            self.add(f"\n# {datetime.now()}\n{lines}")
+        """prompt_toolkit calls this for every entry, but `remember` decides."""
+
+    def store(self, entry: str) -> bool:
+        """Add an entry to the file, if it may be there. Returns whether it is."""
+        if len(entry) > _LONGEST_ENTRY or without_keys(entry) != entry:
+            return False
+        lines = "".join(f"+{line}\n" for line in entry.split("\n"))
+        self.add(f"\n# {datetime.now()}\n{lines}")
+        return bool(self.path) and self._kept()
 
     def add(self, text: str) -> None:
         """Add this to the file, which may have been deleted."""
-        if not (self._path and self._kept()):
+        if not (self.path and self._kept()):
             return
         try:
-            small_files.append(self._path, text.encode("utf-8", "replace"))
+            small_files.append(self.path, text.encode("utf-8", "replace"))
         except OSError as error:
-            self._notice(f"no history is kept: {self._path}: {reason_of(error)}")
+            self._notice(f"no history is kept: {self.path}: {reason_of(error)}")
             if advice := directories.how_to_mend(error):
                 self._notice(advice)
-            self._path = ""
+            self.path = ""
 
     def rest_of(self, beginning: str) -> str:
         """The rest of the latest line that begins like this, or ""."""

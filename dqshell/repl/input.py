@@ -1,53 +1,78 @@
-"""Interpret typed input: is it complete, and how should it be run?"""
+"""Decide whether input is complete.
+
+`Script` decides where a statement ends, as it does for a file. The prompt adds only what no statement can be: the words
+of other shells, and endings like `\\g`. Somebody who types line by line, and sees each answer, gets two more things: a
+first word that is no SQL is answered at once, and a command works in the middle of a statement.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import NamedTuple
 
+from ..commands.prompt.other_shells import is_of_mysql
+from ..output.console import YES
+from ..sql.script import DotCommand, Item, Script
 from ..sql.script import is_complete as is_complete_sql
-from ..sqltext.splitter import Splitter
-from ..sqltext.tokens import read_tokens, tokens
+from ..sqltext.splitter import SplitStatement, UnreadableScript
+from ..sqltext.tokens import tokens
 from .keywords import VERBS
+
+IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
 _HELP = frozenset(("help", "?"))
-_PHRASES = frozenset(("SHOW", "USE", "DESC", "DESCRIBE"))  # how MySQL's phrases begin
-_ENDING = r"(?s)(?P<sql>.*\S)\s*\\(?:(?P<go>g)|(?P<vertical>G|gx)|watch(?:\s+(?P<seconds>[\d.]+))?)[;\s]*"
+_ENDING = re.compile(r"\\(?P<command>g|G|gx|watch(?:[ \t]+[\d.]+)?)[;\s]*")
 _VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))
 
 
+def ends_input(text: str, is_pasted: bool, is_command: IsCommand) -> bool:
+    """Whether Enter behind this text hands it over. `is_pasted`: its last line came together with another one."""
+    if is_complete(text):
+        return True
+    return not is_pasted and bool(unknown_word(text) or interruption(text, is_command))
+
+
 def is_complete(text: str) -> bool:
-    """Whether the input can be run, or needs more lines."""
-    is_of_other_shell = is_quit(text) or asks_for_help(text) or is_of_psql(text)
-    return is_of_other_shell or ended(text) is not None or is_complete_sql(text)
+    """Whether the input can be run, however it has come."""
+    if is_quit(text) or asks_for_help(text) or is_yes(text) or ended(text) is not None:
+        return True
+    script = _fed(f"{text}\n")
+    return is_complete_sql(text) or (script.unfinished is not None and is_of_mysql(script.unfinished.text))
+
+
+def items_of(text: str) -> list[Item]:
+    """The statements and commands that the interpreter will find in this input."""
+    return list(_items(Script(), f"{text}\n;"))
+
+
+def _items(script: Script, text: str) -> Iterator[Item]:
+    with suppress(UnreadableScript):  # the interpreter reports it, and runs nothing behind it
+        yield from script.feed(text)
+
+
+def _fed(text: str) -> Script:
+    script = Script()
+    list(_items(script, text))
+    return script
 
 
 def unknown_word(text: str) -> str:
     """How the last statement begins, if no statement can begin so; "" otherwise."""
-    splitter = Splitter()
-    complete = splitter.feed(f"{text}\n")
-    statement = splitter.unfinished
-    if statement is None and complete:
-        statement = complete[-1]
-    if statement is None:
+    script = Script()
+    items = list(_items(script, f"{text}\n"))
+    last = script.unfinished or (items[-1] if items else None)
+    if last is None or isinstance(last, DotCommand):
         return ""
-    if statement.text[0] in ".\\#" or next(tokens(statement.text), "") in _VERBS:
+    if last.text[0] in ".\\#" or next(tokens(last.text), "") in _VERBS:
         return ""
-    return re.match(r"\w+|\S+", statement.text)[0]  # type: ignore[index]  # always matches
+    word = re.match(r"\w+|\S+", last.text)
+    return word[0] if word else last.text[0]  # to SQLite, a blank beyond ASCII is a letter
 
 
-def cannot_go_on(text: str, more_follows: bool = False) -> bool:
-    """Whether the last statement begins as no SQL does, so that it can be answered without waiting for a semicolon.
-
-    If `more_follows`, this may be the first line of a pasted statement with a mistake. Its other lines must not run by
-    themselves.
-    """
-    word = unknown_word(text)
-    return bool(word) and (not more_follows or len(text.split()) == 1 or word.upper() in _PHRASES)
-
-
-def interruption(text: str, is_command: Callable[[str], bool]) -> tuple[str, str] | None:
+def interruption(text: str, is_command: IsCommand) -> tuple[str, str] | None:
     r"""Separate a command in the last line from the unfinished statement above it, as in `SELECT 1` and `\dt`.
 
     None if there is no such command, or if the line belongs to a string. `is_command` decides about names like
@@ -58,13 +83,15 @@ def interruption(text: str, is_command: Callable[[str], bool]) -> tuple[str, str
     if not before.strip():
         return None
     is_dot_command = line.startswith(".") and is_command(line.split()[0])
-    if not (is_dot_command or is_of_psql(line)):
-        return None
-    splitter = Splitter()
-    splitter.feed(f"{before}\n")
-    if splitter.open in ("string", "identifier", "comment"):
+    if not (is_dot_command or line.startswith("\\")) or open_quote(before):
         return None
     return (before, line)
+
+
+def open_quote(text: str) -> str:
+    """What a line below this text would be a part of: a "string", an "identifier" or a "comment"; or else ""."""
+    kind = _fed(f"{text}\n").open
+    return kind if kind in ("string", "identifier", "comment") else ""
 
 
 def misplaced(line: str) -> str:
@@ -80,6 +107,11 @@ def is_quit(text: str) -> bool:
     return _bare(text) in _LEAVE
 
 
+def is_yes(text: str) -> bool:
+    """Whether this is the answer to a question that was expected, but not asked."""
+    return text.strip().lower() in YES
+
+
 def asks_for_help(text: str) -> bool:
     """Whether this shows the help of other shells, perhaps about a command or a statement."""
     words = _bare(text).split()
@@ -90,37 +122,33 @@ def _bare(text: str) -> str:
     return text.strip().rstrip(";").lower()
 
 
-def is_of_psql(text: str) -> bool:
-    """Whether this is one of psql's commands, which no statement resembles."""
-    return text.lstrip().startswith("\\")
+class Ending(NamedTuple):
+    r"""Input whose last statement ends with `\g`, `\G`, `\gx` or `\watch`, as in psql and mysql.
 
-
-def has_many_statements(text: str) -> bool:
-    """Whether this is a pasted script rather than one statement."""
-    return len(Splitter().feed(text)) > 1
-
-
-def ended(text: str) -> tuple[str, bool] | None:
-    r"""What to run for input that ends with `\g`, `\G` or `\gx`, or with `\watch` and seconds, as in psql and mysql.
-
-    Also returns whether to show one column per line. None for other input.
+    `command` is the one of psql that runs the `statement` in that way. `before` is what precedes the statement.
     """
-    ending = re.fullmatch(_ENDING, text)
-    if ending is None or is_of_psql(text):
+
+    before: list[Item]
+    statement: str
+    command: str
+
+
+def ended(text: str) -> Ending | None:
+    """The parts of input with such an ending; None for other input."""
+    backslash = text.rfind("\\")
+    ending = _ENDING.fullmatch(text, backslash) if backslash > 0 else None
+    if ending is None:
         return None
-    sql = ending["sql"]
-    if not Splitter().feed(f"{sql};"):  # the backslash is in a string or a comment
-        return None
-    if ending["go"] or ending["vertical"]:
-        return f"{sql};", bool(ending["vertical"])
-    # A dot-command has one line. So comments are left out, and a text with several lines cannot be a part of it.
-    words = read_tokens(sql)
-    if any("\n" in word for word in words):
-        return None
-    one_line = ""
-    for word in words:
-        if word.is_apart:
-            one_line += " "
-        one_line += word
-    seconds = ending["seconds"] or "2"  # as in psql
-    return f".watch {seconds} {one_line.lstrip()}", False
+    # It ends a statement if a semicolon in its place would. One in front of it, on the same line, changes nothing.
+    script = Script()
+    before = list(_items(script, text[:backslash].rstrip("; \t")))
+    match list(_items(script, ";")):
+        case [SplitStatement() as statement]:
+            command = "gx" if ending["command"] == "G" else ending["command"]
+            return Ending(before, statement.text, f"\\{command}")
+    return None
+
+
+def as_text(items: list[Item]) -> str:
+    """Input that consists of these statements and commands."""
+    return "\n".join(item.text if isinstance(item, DotCommand) else f"{item.text};" for item in items)

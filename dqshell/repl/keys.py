@@ -3,17 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from prompt_toolkit.application import get_app
 from prompt_toolkit.enums import DEFAULT_BUFFER
-from prompt_toolkit.filters import completion_is_selected, emacs_mode, has_focus, has_selection
-from prompt_toolkit.input.typeahead import get_typeahead, store_typeahead
+from prompt_toolkit.filters import (
+    Condition,
+    completion_is_selected,
+    emacs_mode,
+    has_completions,
+    has_focus,
+    has_selection,
+)
+from prompt_toolkit.input.typeahead import store_typeahead
 from prompt_toolkit.key_binding import KeyBindings
 from prompt_toolkit.key_binding.bindings.named_commands import get_by_name
+from prompt_toolkit.key_binding.vi_state import InputMode
 from prompt_toolkit.keys import Keys
 
-from .input import cannot_go_on, interruption, is_complete, misplaced
+from .input import IsCommand, ends_input, interruption, is_complete, misplaced, open_quote
 
 if TYPE_CHECKING:
     from prompt_toolkit.application import Application
@@ -21,13 +31,13 @@ if TYPE_CHECKING:
     from prompt_toolkit.document import Document
     from prompt_toolkit.key_binding import KeyPressEvent
 
-IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
+    from .key_reader import KeyReader
 
 _TYPING = has_focus(DEFAULT_BUFFER)  # not during a search
-_HISTORY_KEYS = (Keys.ControlP, Keys.ControlR, Keys.Up)
+_HISTORY_KEYS = re.compile(rb"[\x10\x12]|\x1b[\[O]A")  # Ctrl-P, Ctrl-R and Up
 
 
-def key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBindings:
+def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str], object]) -> KeyBindings:
     """The keys in addition to those of prompt_toolkit. `tell` shows a notice."""
     keys = KeyBindings()
 
@@ -36,18 +46,20 @@ def key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBin
         """Run complete input; otherwise start a new line."""
         buffer = event.current_buffer
         text = buffer.text
-        more_follows = bool(event.key_processor.input_queue)
-        if is_complete(text) or cannot_go_on(text, more_follows):
-            buffer.validate_and_handle()
-        elif parts := interruption(text, is_command):
+        if not ends_input(text, reader.is_pasted, is_command):
+            message = misplaced(buffer.document.current_line)
+            buffer.newline(copy_margin=False)
+            if message and not reader.is_pasted:
+                tell(f"notice: {message}")
+        elif not is_complete(text) and (parts := interruption(text, is_command)):
             _, command = parts
             buffer.history.append_string(command)  # without the statement, which comes back at the next prompt
             event.app.exit(result=text)
         else:
-            message = misplaced(buffer.document.current_line)
-            buffer.newline()
-            if message and not more_follows:
-                tell(f"notice: {message}")
+            buffer.validate_and_handle()
+
+    keys.add("tab", filter=_TYPING & ~has_completions & Condition(_is_tab_a_character))(get_by_name("self-insert"))
+    keys.add(Keys.BracketedPaste)(_paste)
 
     @keys.add("enter", filter=_TYPING & completion_is_selected)
     def _accept(event: KeyPressEvent) -> None:
@@ -62,7 +74,7 @@ def key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBin
     # A terminal sends Alt as Escape. In vi, Escape and the next key are two commands.
     @keys.add("escape", "enter", filter=emacs_mode)
     def _new_line(event: KeyPressEvent) -> None:
-        event.current_buffer.newline()
+        event.current_buffer.newline(copy_margin=False)
 
     @keys.add("escape", "e", filter=emacs_mode)
     @keys.add("c-x", "c-e", filter=emacs_mode)
@@ -77,6 +89,18 @@ def key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBin
     keys.add("c-n", filter=outside_menu)(history.next)
     keys.add("up", filter=outside_menu)(_up)
     return keys
+
+
+def _paste(event: KeyPressEvent) -> None:
+    event.app.vi_state.input_mode = InputMode.INSERT  # or vi would move the cursor back into the text
+    event.current_buffer.insert_text(re.sub(r"\r\n?", "\n", event.data))
+
+
+def _is_tab_a_character() -> bool:
+    """Tab completes, except in a string, and where more has come with it: nobody could have seen a menu then."""
+    app = get_app()
+    is_followed = any(press.key is not Keys.CPRResponse for press in app.key_processor.input_queue)
+    return is_followed or open_quote(app.current_buffer.document.text_before_cursor) == "string"
 
 
 def _up(event: KeyPressEvent) -> None:
@@ -122,16 +146,21 @@ class _HistoryKeys:
             self._recalled = buffer.document
 
 
-def load_history_before_keys(app: Application[str]) -> None:
-    """Let keys that were typed ahead find the history. prompt_toolkit handles them first, and loads it afterwards."""
-    typed = get_typeahead(app.input)
-    if not any(press.key in _HISTORY_KEYS for press in typed):
-        store_typeahead(app.input, typed)
+def handle_waiting_keys(app: Application[str], reader: KeyReader, waiting: bytearray) -> None:
+    """Begin with the keys that were typed ahead. prompt_toolkit would handle them before it has loaded the history."""
+    if not _HISTORY_KEYS.search(waiting):
+        store_typeahead(reader, reader.next_line())
         return
 
     def handle_keys() -> None:
-        app.key_processor.feed_multiple(typed, first=True)
+        handle_next_line(app, reader)
         app.key_processor.process_keys()
 
     app.current_buffer.load_history_if_not_yet_loaded()  # in a task, which the loop runs first
     asyncio.get_running_loop().call_soon(handle_keys)
+
+
+def handle_next_line(app: Application[str], reader: KeyReader) -> None:
+    """Go on with the next waiting line if the keys of this one are handled, and the input needs more."""
+    if not (app.is_done or app.key_processor.input_queue):
+        app.key_processor.feed_multiple(reader.next_line())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -22,6 +23,8 @@ class Pager:
 
     So does a table that is wider than the screen, to be scrolled sideways. Other long lines are folded.
 
+    `is_left` is called before the pager gets the terminal, and returns whether the user has left it in advance.
+
     If the pager cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
 
         held      there is no `_process` yet. If the output ends now, `finish` writes it to the screen
@@ -36,9 +39,10 @@ class Pager:
     _PIPE = 1 << 16  # bytes that a pipe accepts without a reader
     _MOMENT = 0.3  # seconds for which a possibly short result is held back
 
-    def __init__(self, environment: Environment, command: str) -> None:
+    def __init__(self, environment: Environment, command: str, is_left: Callable[[], bool] = bool) -> None:
         self._environment = environment
         self._command = command
+        self._is_left = is_left
         self._held: list[str] = []  # the output while it is short
         self._begun = 0.0  # time of its first text
         self._lines = 0
@@ -48,6 +52,7 @@ class Pager:
         self._input: Writer | None = None  # of the process
         self._sent = ""  # the first texts sent there, in case it does not read them
         self._is_missing = False  # whether the command could not be run
+        self._has_seen_enough = False  # whether it was left in advance
 
     @property
     def is_open(self) -> bool:
@@ -56,6 +61,8 @@ class Pager:
 
     def write(self, text: str) -> None:
         """Write a text. Raises SeenEnough after the user has left the pager."""
+        if self._has_seen_enough:
+            raise SeenEnough
         if self._is_missing:
             self._environment.stdout.write(text)
         elif self._input is not None:
@@ -78,11 +85,14 @@ class Pager:
 
     def flush(self) -> None:
         """Show what there is, because more output may take a while."""
-        if self._held and monotonic() - self._begun > self._MOMENT:
+        if self._held and not self._has_seen_enough and monotonic() - self._begun > self._MOMENT:
             self._start()
 
     def _start(self) -> None:
         self._environment.stdout.flush()
+        if self._is_left():
+            self._has_seen_enough = True
+            raise SeenEnough  # `finish` writes what is held
         variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
         if directories.is_of_caller(directories.home()):
             variables["LESSHISTFILE"] = "-"  # or less would leave a file of root's there

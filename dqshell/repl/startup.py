@@ -41,8 +41,11 @@ def state_of_cluster(name: str, view: View | None, addresses: Sequence[str]) -> 
 
 def run_startup(
     commands: Sequence[StartupCommand], run: Callable[[str], bool], can_run: Callable[[str], bool], console: Console
-) -> None:
-    """Run each command once. The rest may depend on one that fails, or that lacks a leader, so that ends them all."""
+) -> bool:
+    """Run each command once. The rest may depend on one that fails, or that lacks a leader, so that ends them all.
+
+    Returns whether all have succeeded.
+    """
     for index, command in enumerate(commands):
         problem = "was not run, because no leader was found"
         if can_run(command.text):
@@ -54,5 +57,7 @@ def run_startup(
         lines = [f"the startup command `{shortened(command.text, 60)}` ({command.origin}) {problem}."]
         if left := len(commands) - index - 1:
             lines.append(f"  {counted(left, 'command')} after it {plural(left, 'was', 'were')} not run.")
+        console.environment.keyboard.collect(patiently=True)  # what was typed ahead depends on it, too
         console.warning("\n".join(lines))
-        return
+        return False
+    return True

@@ -51,6 +51,16 @@ class Script:
         """Whether a statement or a comment has begun, and not ended."""
         return bool(self._splitter.begun or self._splitter.open)
 
+    @property
+    def open(self) -> str:
+        """What is open at the end of the text so far; see Splitter.open."""
+        return self._splitter.open
+
+    @property
+    def unfinished(self) -> SplitStatement | None:
+        """The beginning of the statement that has not ended yet."""
+        return self._splitter.unfinished
+
     def read(self, pieces: Iterable[str] | Iterable[bytes]) -> Iterator[tuple[str | bytes, list[Item]]]:
         """All pieces, each with the items that it completes. The last one is empty, with the end of the input.
 
@@ -192,7 +202,7 @@ def _is_command(line: str) -> bool:
 
 def is_complete(text: str) -> bool:
     """Whether text typed at a prompt can be run, or needs more lines."""
-    if _is_command(text) and "\n" not in text.strip():
+    if _is_command(text) and "\n" not in text:
         return True
     script = Script()
     try:

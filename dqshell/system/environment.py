@@ -13,6 +13,7 @@ from typing import Any, BinaryIO, TextIO
 from ..errors import Error, Interrupted
 from .backlog import Backlog
 from .interrupts import sleep, wait
+from .keyboard import Keyboard
 
 _AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
 _BUFFER = 1 << 16  # bytes; the usual size of a pipe
@@ -54,6 +55,7 @@ class Environment:
         self.stdin_is_terminal = self.stdin.isatty()
         self.stdout_is_terminal = self.stdout.isatty()
         self.stderr_is_terminal = self.stderr.isatty()
+        self.keyboard = Keyboard(0 if stdin is None and self.stdin_is_terminal else None, self.stdin)
 
     def deliver(self) -> None:
         """Flush stdout, and wait for its reader even if that holds the server. Raises OSError, Cancelled."""
@@ -203,6 +205,9 @@ class _Input(Reader):
         super().__init__(target, closefd=target is os.devnull)
 
     def readinto(self, buffer: Any, /) -> int | None:
+        if waiting := self.environment.keyboard.take(len(buffer)):  # a question has put these lines of a script aside
+            buffer[: len(waiting)] = waiting
+            return len(waiting)
         self.environment.stdout.flush()
         if not wait(self.fileno(), POLLIN, 0.0):
             self.environment.deliver()

@@ -15,7 +15,8 @@ The effect of an interrupt depends on what the program is doing:
     its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
     a change of the cluster            an error that tells which steps were done
     an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
-    a pager or another program runs    nothing: it got the signal, too
+    a pager or another program runs    nothing: it got the signal, too. A paste stops there
+    a command watches                  it ends. If more of a script follows: Interrupted
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line
     the program starts                 it ends with exit code 130
@@ -58,6 +59,7 @@ class _Signals:
     def __init__(self) -> None:
         self.noted = 0.0  # time of the interrupt that is not handled yet; 0.0 for none
         self.pressed = 0.0  # time of the last Ctrl-C
+        self.raised = 0  # how many interrupts have become an error
         self.thread = -1  # the thread that handles interrupts
         self.woken, self.waker = -1, -1  # a pipe; signals write to its second end
         self.end: Callable[[], int] = lambda: 130  # see `listen`
@@ -105,7 +107,13 @@ def forget() -> bool:
 def raise_if_interrupted() -> None:
     """Raise Cancelled if an interrupt was noted."""
     if _signals.noted and get_ident() == _signals.thread and forget():
+        _signals.raised += 1
         raise Cancelled("interrupted")
+
+
+def times_interrupted() -> int:
+    """How often Cancelled was raised, even if it was caught, as by a command that only Ctrl-C ends."""
+    return _signals.raised
 
 
 def wait(file: int | None, events: int, seconds: float | None = None, moment: float = 0.0) -> bool:

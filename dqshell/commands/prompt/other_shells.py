@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...render.literals import identifier
 from ...sql.reading import ask
 from ...sqltext.quoting import text_literal, unquoted
-from ...sqltext.tokens import read_tokens
+from ...sqltext.tokens import read_tokens, tokens
 from ..framework.dot_command import Shell
 from ..framework.words import quoted
 
@@ -34,6 +34,7 @@ _MYSQL_PHRASES = {
     "use NAME": ".use",
     **dict.fromkeys(("desc NAME", "describe NAME", "show columns from NAME", "show full columns from NAME"), "\\d"),
 }
+_FIRST_WORDS = frozenset(phrase.split()[0].upper() for phrase in _MYSQL_PHRASES)
 
 
 def command_for(text: str) -> str:
@@ -41,15 +42,23 @@ def command_for(text: str) -> str:
     return _SAME_ARGUMENTS.get(text.lower(), "")
 
 
+def is_of_mysql(sql: str) -> bool:
+    """Whether this is a phrase that `from_mysql` knows."""
+    return next(tokens(sql), "") in _FIRST_WORDS and any(_phrases(_words(sql)))
+
+
+def _phrases(words: list[str]) -> tuple[str, str]:
+    """The command for these words, and the one for which the last word is a name; "" if there is none."""
+    keywords = ["from" if word.lower() == "in" else word.lower() for word in words]  # MySQL allows either
+    return _MYSQL_PHRASES.get(" ".join(keywords), ""), _MYSQL_PHRASES.get(" ".join([*keywords[:-1], "NAME"]), "")
+
+
 def from_mysql(shell: Shell, sql: str) -> str:
     """Translate a MySQL phrase that is not valid in SQLite; "" if it is unknown."""
     words = _words(sql)
-    keywords = ["from" if word.lower() == "in" else word.lower() for word in words]  # MySQL allows either
-    if command := _MYSQL_PHRASES.get(" ".join(keywords)):
-        return command
-    command = _MYSQL_PHRASES.get(" ".join([*keywords[:-1], "NAME"]))
-    if command is None:
-        return ""
+    whole, command = _phrases(words)
+    if whole or not command:
+        return whole
     name = unquoted(words[-1])
     if command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []:
         return f"\\d {identifier(name)}"  # it fails for a missing table, as MySQL does

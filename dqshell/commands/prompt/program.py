@@ -6,13 +6,14 @@ from functools import partial
 from io import BufferedReader
 
 from ...errors import Cancelled, Error, InterfaceError
+from ...sql.script import is_complete
 from ...sql.script_file import open_script
 from ...system.environment import Reader
 from ...system.interrupts import raise_if_interrupted, sleep, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
-from .queries import last_statement
+from .queries import with_values
 
 _TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
 
@@ -92,20 +93,24 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
     from tempfile import NamedTemporaryFile
 
     text = statement
-    if not text and (last := last_statement(shell)):
-        text = f"{last};\n"
+    if not text and (last := shell.recent.latest):
+        text = with_values(last).rstrip()
+        if not is_complete(text):
+            text += ";" if is_complete(f"{text};") else "\n;"  # it may end with a comment
+        text += "\n"
     variables = shell.console.environment.variables
     editor = variables.get("VISUAL") or variables.get("EDITOR") or "vi"
+    shell.console.environment.keyboard.collect(patiently=True)  # or the editor would take waiting lines for its keys
     with NamedTemporaryFile("w", suffix=".sql", encoding="utf-8", errors="surrogateescape") as file:
         file.write(text)
         file.flush()
         # The variable may have options, so a shell reads it. An editor may replace the file, so it is opened again.
         code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
-        with open(file.name, encoding="utf-8", errors="surrogateescape") as changed:
+        with open(file.name, encoding="utf-8", errors="surrogateescape", newline="") as changed:
             edited = changed.read()
     if code:
         raise Error(f"{editor} ended with {code}, and nothing was run")
-    if not edited.strip() or edited == text:
+    if edited.strip() in ("", text.strip()):  # many editors add a line end
         shell.console.notice("nothing was changed, and nothing was run")
         return None
     shell.console.line(edited.rstrip())

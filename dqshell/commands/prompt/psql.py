@@ -10,6 +10,7 @@ from functools import partial
 
 from ...errors import InterfaceError
 from ...output.output_file import OutputFile
+from ...output.recent import RecentStatement
 from ...render.renderer import Page
 from ...sql.description import COLUMNS, Description, relations
 from ...sql.schema import in_columns, schema_of
@@ -17,10 +18,10 @@ from ...sqltext.quoting import fold
 from ...sqltext.schema import MAIN_AND_TEMP
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
-from .other_shells import columns_query
+from .other_shells import columns_query, from_mysql
 from .psql_words import path_of, plain, psql_words, schema_and_name
-from .queries import last_statement
 from .sql_help import MANUAL
+from .watching import watch
 
 _HELP = ".help backslash lists psql's commands that work."
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
@@ -205,48 +206,55 @@ def _echo(shell: Shell, line: str = "") -> None:
 def _copy(shell: Shell, line: str = "") -> None:
     from .psql_copy import run_copy
 
-    before = shell.recent.last(1, shell.session.transaction)
+    before = shell.recent.latest
     try:
         run_copy(shell, line)
     finally:
-        last = shell.recent.last(1, shell.session.transaction)
-        if last != before and last[0].statement.reads:  # \g repeats the user's statement, not this query
-            shell.recent.forget(last[0].statement.sql)
+        last = shell.recent.latest
+        if last and last is not before and (last.statement.reads or not last.was_run):
+            shell.recent.forget(last.sql)  # \g repeats the user's statement, not this query
 
 
 # The last statement again.
 
 
-def _last_sql(shell: Shell) -> str:
-    sql = last_statement(shell)
-    if not sql:
+def _last(shell: Shell) -> RecentStatement:
+    last = shell.recent.latest
+    if last is None or not last.sql:
         raise InterfaceError("there is no last statement")
-    return sql
+    return last
 
 
 @_command("g", "[FILE]")
-def _go(shell: Shell, file: str = "") -> None:
+def _go(shell: Shell, file: str = "") -> bool:
     if file.startswith("("):
         raise _COMMANDS["g"].misused()
-    sql = _last_sql(shell)
+    last = _last(shell)
     if not file:
-        shell.execute(sql)
-        return
+        return _repeat(shell, last)
     with shell.console.diverted(None if file == "-" else OutputFile(path_of(file))):
-        shell.execute(sql)
+        return _repeat(shell, last)
+
+
+def _repeat(shell: Shell, last: RecentStatement) -> bool:
+    if translation := from_mysql(shell, last.sql):
+        return shell.run(translation)
+    shell.execute(last.sql, last.values)
+    return True
 
 
 @_command("gx", "[FILE]")
-def _go_expanded(shell: Shell, file: str = "") -> None:
+def _go_expanded(shell: Shell, file: str = "") -> bool:
     settings = copy(shell.console.settings)
     settings.mode = "vertical"
     with shell.console.formatted(settings):
-        _go(shell, file)
+        return bool(_go(shell, file))
 
 
 @_command("watch", "[SECONDS]")
 def _watch(shell: Shell, seconds: str = "2") -> None:
-    _dot("watch", shell, seconds, _last_sql(shell))
+    last = _last(shell)
+    watch(shell, seconds, last.sql, last.values)
 
 
 # Settings.

@@ -11,16 +11,33 @@ from pathlib import Path
 
 from ...config.settings import Preferences
 from ...errors import InterfaceError, reason_of
+from ...output.recent import RecentStatement
+from ...render.literals import expression
+from ...sqltext.parameters import parameters
 from ...system import directories, small_files
 from ..framework.dot_command import Shell
 
 _NAME = re.compile(r"[\w-]+")
+_LITERAL = re.compile(r"[\w.]+|'(?:[^']|'')*'")
 
 
 def last_statement(shell: Shell) -> str:
     """The SQL of the last statement; "" if there is none."""
-    last = shell.recent.last(1, shell.session.transaction)
-    return last[0].statement.sql if last else ""
+    last = shell.recent.latest
+    return last.sql if last else ""
+
+
+def with_values(done: RecentStatement) -> str:
+    """The SQL of a statement, with the values that were given with it in place of their parameters."""
+    sql, values = done.sql, done.values or ()
+    for place, number in reversed(list(parameters(sql)) if values else []):
+        if number <= len(values):
+            text = expression(values[number - 1])
+            if not _LITERAL.fullmatch(text):  # a minus before it would begin a comment, for example
+                text = f"({text})"
+            before = sql[: place.start()]
+            sql = before + (" " if before[-1:].isalnum() else "") + text + sql[place.end() :]
+    return sql
 
 
 def directory() -> Path:

@@ -12,6 +12,7 @@ from time import localtime, strftime
 from ...output.console import Console, safe
 from ...output.recent import RecentStatement
 from ...output.report import shortened
+from .queries import with_values
 
 _WHOLE = 130  # characters up to which a statement is shown in full
 # The characters that remain of a longer one: at its beginning, on each side of a difference, and at its end.
@@ -22,9 +23,9 @@ _LEAST_WIDTH = 20  # of the column with the statements
 def show_recent(console: Console, recent: Sequence[RecentStatement]) -> None:
     """Show a list that fits the terminal; or a result like any other, if the format is not that of a table."""
     if console.is_for_a_person:
-        texts = abridged([done.statement.sql for done in recent])
+        texts = abridged([with_values(done) for done in recent])
     else:
-        texts = [shortened(done.statement.sql) for done in recent]
+        texts = [shortened(done.sql) for done in recent]
     if console.is_for_a_person and console.settings.mode in ("auto", "table", "box"):
         for line in _lines(recent, texts, console.environment.width):
             console.line(line)

@@ -21,18 +21,18 @@ from ...errors import (
     interrupted,
     interrupted_behind,
 )
-from ...output.console import Console, SeenEnough
+from ...output.console import Console, Declined, SeenEnough
 from ...output.report import Place
 from ...sql.executor import Executor, check_reads
 from ...sql.failures import Failures, Position
 from ...sql.script import DotCommand, Item, Script
 from ...sql.script_file import has_ended, open_script, readable
+from ...sql.unsent import not_run
 from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement, is_setting
 from ...system.environment import OutputFailed
-from ...system.interrupts import forget
+from ...system.interrupts import forget, times_interrupted
 from ...system.shell_command import GIVEN
-from ...wording import counted, plural
 from ..framework.call import Quit
 from .kubernetes import Guard, Page, labels
 
@@ -84,6 +84,7 @@ class Interpreter:
         self.position = Position(first)
         self.failures = Failures(self._executor, console, self.position, in_script)
         self.left_with: int | None = None  # the exit code that the user has chosen
+        self.left_out: list[Item] = []  # typed input behind a failure; the prompt reports and clears it
         self._commands = commands
         self.is_guarded = True  # whether to warn of statements that would break a running Kubernetes
         self._guard = Guard(console)
@@ -231,7 +232,8 @@ class Interpreter:
             batch = None if self.was_run(1) else self._executor.batch(items, index)
             behind = items[index + 1 : index + 1 + _LOOKAHEAD]
             if not self._run_item(items[index], batch, file, behind):
-                self._tell_what_is_left(len(items) - index - 1)
+                if not self.reads_script:  # in a script, nobody expects them to run
+                    self.left_out += items[index + 1 :]
                 return False
             if batch is not None:
                 done = batch.done
@@ -243,10 +245,6 @@ class Interpreter:
                 self._progress.update(size * index // len(items), self.position.number)
         return True
 
-    def _tell_what_is_left(self, left: int) -> None:
-        if left and self.failures.count and not self.reads_script:  # in a script, nobody expects them to run
-            self.console.notice(f"{counted(left, 'statement')} after it {plural(left, 'was', 'were')} not run")
-
     # Run one item.
 
     def _run_item(self, item: Item, batch: CombinedStatements | None, file: str | None, behind: Sequence[Item]) -> bool:
@@ -254,6 +252,7 @@ class Interpreter:
         if self._held_interrupt is not None:
             return self._report_failure(*self._held_interrupt)
         place = self._begin_item(item, file, has_more=bool(behind))
+        interrupts = times_interrupted()
         goes_on = True
         try:
             goes_on = self._dispatch(item, batch, place, behind)
@@ -280,7 +279,24 @@ class Interpreter:
         if is_interrupted and goes_on and self._held_interrupt is None:
             known_place = None if self.position.place is None else place
             goes_on = self._fail_or_hold(self._interrupt_error(), known_place, behind)
+        if goes_on and times_interrupted() != interrupts:
+            return self._stop_behind(item, behind)
         return goes_on
+
+    def _stop_behind(self, item: Item, behind: Sequence[Item]) -> bool:
+        """Ctrl-C has ended a `.watch` or a pager, as it should. Stop what follows. Returns whether to go on."""
+        if self._held_interrupt is not None:
+            return True  # it is reported if more follows
+        if self._in_script and not isinstance(item, DotCommand):
+            return True  # it was meant for the program that got the result
+        self.failures.interrupted = True
+        if not self.reads_script:
+            return False
+        error = Interrupted("interrupted; the rest of the script was not run")
+        if self._in_script and not behind and has_ended(self._input):
+            self._held_interrupt = error, None
+            return True
+        return self._report_failure(error, None)
 
     def _begin_item(self, item: Item, file: str | None, has_more: bool) -> Place:
         """Count an item, and return its place."""
@@ -322,7 +338,7 @@ class Interpreter:
         """Run the item as a command of another shell, or else report its error. Returns whether to go on."""
         if lines := self._translate_foreign(item, error):
             self.recent.forget(item.text)
-            return self._run_instead(lines)
+            return self.run_instead(item.text, lines)
         if self._one_transaction is not None and self._one_transaction.failed_at is not None:
             place = self._one_transaction.failed_at  # an earlier statement, which was run again
         return self._fail_or_hold(self._with_lost_reads(error), place, behind)
@@ -365,9 +381,22 @@ class Interpreter:
         """
         session = self.session
         session.creation.behind = behind
-        if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
-            session.retry_rule.check_next(Statement(sql))
-        self._executor.run_statement(sql, params, self.position.place, is_typed=not self.reads_script, behind=behind)
+        before = self.recent.latest
+        try:
+            if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
+                session.retry_rule.check_next(Statement(sql))
+            is_typed = not self.reads_script
+            self._executor.run_statement(sql, params, self.position.place, is_typed=is_typed, behind=behind)
+        except (Error, Cancelled) as error:
+            is_unsent = self.recent.latest is before
+            if is_unsent:
+                self.recent.add_unsent(sql)
+            if isinstance(error, Declined) or (is_unsent and isinstance(error, Error)):
+                raise not_run(error) from None
+            raise
+        finally:
+            if (latest := self.recent.latest) and latest is not before:
+                latest.values = params
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
         """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""
@@ -389,12 +418,15 @@ class Interpreter:
 
         return from_mysql(self, item.text)
 
-    def _run_instead(self, lines: str) -> bool:
-        """Run the translation of another shell's command, and count it as one item."""
+    def run_instead(self, sql: str, lines: str) -> bool:
+        """Run the translation of another shell's statement, and count it as one item."""
         number, place = self.position.number, self.position.place
+        before, failures = self.recent.latest, self.failures.count
         try:
             return self.run(lines)
         finally:
+            if self.recent.latest is before:  # it is the last statement, although a command has done its work
+                self.recent.add_unsent(sql, Outcome.APPLIED if self.failures.count == failures else Outcome.NOT_APPLIED)
             self.position.number, self.position.place = number, place
 
     # Failures.
@@ -430,7 +462,8 @@ class Interpreter:
     def _report_failure(self, error: Error, place: Place | None) -> bool:
         """Report an error. Returns whether to go on."""
         script_beginning = self._beginning if self.reads_script else ""
-        return self.failures.add(error, place, script_beginning)
+        goes_on = self.failures.add(error, place, script_beginning)
+        return goes_on and (self._in_script or not isinstance(error, Declined))  # a paste stops there in any case
 
     # The end.
 

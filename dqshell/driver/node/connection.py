@@ -454,10 +454,10 @@ class Connection(Exchange, ABC):
     def _question(self, expected: type[messages.AnyResponse], request: messages.Request) -> messages.AnyResponse:
         """Send a request that changes nothing, so a lost answer leaves nothing in doubt.
 
-        The error names the step that failed: the handshake, which is sent with the first request, or the request
-        itself. If the node has never answered, it also has a guess why.
+        If the node has never answered, the error names the handshake, which is sent with the first request, and has a
+        guess why.
         """
-        step = type(request).__name__.upper() if self._heard else "handshake"
+        was_heard = self._heard
         try:
             return self._expect(expected, request)
         except (OutcomeUnknown, NotSent) as error:
@@ -469,7 +469,7 @@ class Connection(Exchange, ABC):
                 advice = advice or self._stream.if_ended
             elif isinstance(error, NotSent):
                 raise
-            message = f"{step}: {error.message}"
+            message = error.message if was_heard else f"handshake: {error.message}"
             raise NodeUnreachable(message, code=error.code, node=self.address, advice=advice) from error
 
     def _rows(self, sql: str, reply_timeout: Patience | None) -> Rows:

@@ -130,6 +130,11 @@ class Keeper:
         """Whether the session endangers its node for as long as nothing happens."""
         return self._has_unread_results or self.idle.holds_snapshot
 
+    @property
+    def blocks_writers(self) -> bool:
+        transaction = self._state.transaction
+        return transaction.is_open and transaction.blocks_others
+
     def store_result(self) -> bool:
         """Read on for a moment, inside `with`. Returns whether nothing more will arrive. Raises OSError, Cancelled."""
         connection = self._state.link.connection
@@ -338,6 +343,11 @@ _watcher = _Watcher()
 
 def readers() -> list[Keeper]:
     return [keeper for keeper in list(_all) if keeper.is_reading]
+
+
+def blocks_writers() -> bool:
+    """Whether the open transaction of some session keeps other connections from writing."""
+    return any(keeper.blocks_writers for keeper in list(_all))
 
 
 def finish_all() -> None:

@@ -1,0 +1,190 @@
+"""Pass the prompt's input to the interpreter, and note how it has ended."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from ..commands.framework.dot_command import DotCommandSpec, named
+from ..commands.framework.unknown_words import unknown_at_prompt
+from ..commands.prompt.other_shells import from_mysql, is_of_mysql
+from ..errors import Cancelled, Error, ExitCode, Interrupted
+from ..sql.script import DotCommand, Item
+from ..sqltext.tokens import tokens
+from .input import Ending, as_text, asks_for_help, ended, is_yes, items_of, unknown_word
+
+if TYPE_CHECKING:
+    from .background import Background
+
+# What may change the names that completion offers, or show the user names that another client has made.
+_SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
+_SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
+_SCHEMA_COMMANDS_OF_PSQL = r"\e \edit \copy \i \include \ir \include_relative \d \dt".split()
+
+
+class Runner:
+    """Runs complete input in this thread, while the background keeps off the session.
+
+    is_working          whether input is being run
+    is_outcome_unknown  whether the outcome of the last statement is unknown
+    must_stop           whether what waits behind the last input must not be run; whoever drops that resets it
+    """
+
+    def __init__(self, background: Background) -> None:
+        self._background = background
+        self._interpreter = background.interpreter
+        self._console = background.console
+        self.is_working = False
+        self.is_outcome_unknown = False
+        self.must_stop = False
+
+    def run_typed(self, text: str) -> None:
+        """Run input, or what a word of another shell stands for."""
+        interpreter = self._interpreter
+        items = items_of(text)
+        sql = (items[0].text if items else text).strip(" \t\n")
+        word = unknown_word(text)
+        if is_yes(text):  # a program that answers in advance cannot always know whether it will be asked
+            self._console.notice(f"there was no question for the answer {text.strip()!r}")
+        elif asks_for_help(text):
+            _, *topic = text.strip().rstrip(";").split()  # `help mode;`
+            command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
+            self.run(" ".join([command, *topic]))
+        elif len(items) > 1 or ended(text) or not (word and sql.startswith(word)):
+            self.run(text)
+        elif is_of_mysql(sql):  # as SQL, a read-only session would refuse DESCRIBE
+            self._work(items, lambda: interpreter.run_instead(sql, from_mysql(interpreter, sql)))
+        else:  # it cannot be SQL, and need not be sent to find out
+            interpreter.recent.add_unsent(sql)
+            self.refuse(unknown_at_prompt(word, interpreter.commands))
+
+    def _run_ended(self, ending: Ending) -> bool:
+        """Run input that ends with a command of psql, which does its work on the last statement."""
+        interpreter = self._interpreter
+        if ending.before and not interpreter.run(as_text(ending.before)):
+            interpreter.left_out += items_of(ending.statement)
+            return False
+        if ending.command == "\\g":
+            return interpreter.run(f"{ending.statement};")
+        interpreter.recent.add_unsent(ending.statement)
+        given = interpreter.recent.latest
+        try:
+            return interpreter.run(ending.command)
+        finally:
+            interpreter.recent.replace(given)
+
+    def refuse(self, error: Error) -> None:
+        """Report why input is not run."""
+        self._console.error(error)
+        self.must_stop = True
+
+    def run(self, text: str) -> bool:
+        """Run complete input. Returns False after an error."""
+        if ending := ended(text):
+            return self._work([*ending.before, *items_of(ending.statement)], lambda: self._run_ended(ending))
+        items = items_of(text)
+        has_many = sum(not isinstance(item, DotCommand) for item in items) > 1  # then errors say which one they mean
+        return self._work(items, lambda: self._interpreter.run(text, names_lines=has_many))
+
+    def _work(self, items: list[Item], run: Callable[[], bool]) -> bool:
+        """Call `run` for these items, and bring the prompt and the background up to date. Returns False after an error.
+
+        `run` returns whether more input may follow.
+        """
+        interpreter, failures = self._interpreter, self._interpreter.failures
+        failures.interrupted = False
+        members = interpreter.session.members
+        before, count = interpreter.recent.latest, failures.count
+        self.is_working = True
+        try:
+            goes_on = run() if self.is_offline(items) else self._with_session(items, run)
+        except Cancelled:
+            goes_on = False
+        finally:
+            self.is_working = False
+            is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
+            latest = interpreter.recent.latest
+            if is_unknown or (latest and latest is not before and latest.was_run):  # the `?` stays until then
+                self.is_outcome_unknown = is_unknown
+            failures.forgive()  # input at a prompt does not affect the program's exit code
+        has_succeeded = goes_on and failures.count == count
+        if not (has_succeeded or (goes_on and interpreter.options.keeps_going)):
+            self.must_stop = True
+        if self._console.environment.is_ending:
+            return False
+        if interpreter.session.node is None or interpreter.session.members != members:
+            self._background.look_now()
+        self._background.read_names(anew=any(map(self._may_change_schema, items)))
+        return has_succeeded
+
+    def _with_session(self, items: list[Item], run: Callable[[], bool]) -> bool:
+        """Call `run` when the session is free, and leave that ready for the next input."""
+        interpreter = self._interpreter
+        before = interpreter.recent.latest
+        has_begun = False
+        try:
+            with self._background.keeper.using(self._console.waiting):
+                has_begun = True
+                goes_on = run()
+                self._reconnect(interpreter.exit_code)
+                if self._console.must_be_fresh:
+                    interpreter.check_reads()
+            self._background.look_back()
+        except Cancelled:
+            if interpreter.recent.latest is before:  # otherwise its outcome was reported
+                self._console.error(Interrupted("interrupted while looking for the leader"))
+            if not has_begun:
+                self._give_up(items)
+            return False
+        except Error as error:  # the translation of a phrase has failed
+            self._console.error(error)
+            self._give_up(items)
+            return False
+        return goes_on
+
+    def _give_up(self, items: list[Item]) -> None:
+        """Note that the first of these items has failed before the interpreter got it."""
+        if items and not isinstance(items[0], DotCommand):
+            self._interpreter.recent.add_unsent(items[0].text)
+        self._interpreter.left_out += items[1:]
+
+    def _reconnect(self, code: ExitCode) -> None:
+        """Reconnect before the next statement, if the connection was cut.
+
+        The background does it instead if a search has just failed, would be useless, or must not delay the user.
+        """
+        if not self._interpreter.session.was_cut_off:
+            return
+        if self._interpreter.failures.interrupted or code is ExitCode.NO_LEADER:
+            return
+        view = self._console.view
+        if view is None or view.majority_answers:
+            try:
+                self._interpreter.session.connect()
+            except Error as error:
+                self._console.error(error)
+
+    def _dot_command(self, line: str) -> DotCommandSpec | None:
+        """The command at the beginning of this line; None if there is no such command."""
+        try:
+            return named(self._interpreter.commands, line.split(maxsplit=1)[0])
+        except Error:
+            return None
+
+    def is_offline(self, items: list[Item]) -> bool:
+        """Whether these are only commands that do not need the session, so that they need not wait."""
+        return all(map(self._is_offline, items))
+
+    def _is_offline(self, item: Item) -> bool:
+        if not (isinstance(item, DotCommand) and item.text.startswith(".")):
+            return False
+        command = self._dot_command(item.text)
+        return command is None or command.offline  # an unknown one only gives an error
+
+    def _may_change_schema(self, item: Item) -> bool:
+        if isinstance(item, DotCommand):
+            if item.text.split()[0] in _SCHEMA_COMMANDS_OF_PSQL:
+                return True
+            command = self._dot_command(item.text)
+            return command is not None and command.name in _SCHEMA_COMMANDS
+        return next(tokens(item.text), "") in _SCHEMA_VERBS

@@ -1,0 +1,218 @@
+"""Read what a person, or a program in their place, sends to the terminal.
+
+Input that arrives while dqshell is busy waits in the terminal, where the next reader would take it: a question, a pager
+or an editor. So before any of them gets its turn, that input is collected here. It is then run as it was meant, or
+dropped as a whole.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from select import POLLIN, poll
+from typing import BinaryIO
+
+from .interrupts import wait
+
+CTRL_C, CTRL_D = b"\x03", b"\x04"
+LONGEST_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest of a longer one (see termios(3))
+
+# A long paste arrives in pieces. These are the pauses after which it counts as complete.
+_USUAL_PAUSE_SECONDS = 0.02
+_PATIENT_PAUSE_SECONDS = 0.1
+_PIECE_BYTES = 1000  # so much at once is no typing
+_MOST_BYTES = 1 << 27  # that are collected, in case that the input never ends
+_READ_BYTES = 1 << 16
+
+_LINE_END = re.compile(rb"\r\n?|\n|\x04")
+_SEVERAL_LINES = re.compile(rb"[\r\n][^\r\n]")
+_TEXT = re.compile(rb"\s*[^\s\x03\x04]")
+_FIRST_LINE = re.compile(rb"\s*(\x04|[^\r\n]*(?:\r\n?|\n))")  # that is not blank
+
+
+class Keyboard:
+    """The input of the terminal with this descriptor. Without one, lines are read from `stream`, and none ever waits.
+
+    waiting       what was collected, and is not used yet
+    is_in_paste   whether more text was waiting behind the last line that was used
+    has_cut_line  whether the terminal has dropped a part of a line; whoever reports that resets it
+    is_closed     whether nothing more will arrive
+    """
+
+    def __init__(self, descriptor: int | None, stream: BinaryIO | None = None) -> None:
+        self._descriptor = descriptor
+        self._stream = stream
+        self.waiting = bytearray()
+        self.is_in_paste = False
+        self.has_cut_line = False
+        self.is_closed = False
+
+    @property
+    def has_text(self) -> bool:
+        """Whether more than blanks was collected, and not only behind a Ctrl-C or Ctrl-D."""
+        return _TEXT.match(self.waiting) is not None
+
+    def take(self, size: int) -> bytes:
+        """Remove the first bytes of what waits."""
+        taken = bytes(self.waiting[:size])
+        del self.waiting[:size]
+        return taken
+
+    def collect(self, patiently: bool = False) -> None:
+        """Take all that waits in the terminal, even half a line.
+
+        `patiently`: the rest of a paste would do harm if it came later, so it is given more time.
+        """
+        if self._descriptor is None:
+            return
+        pause = self._pause if patiently else 0.0
+        with _without_line_editing(self._descriptor) as was_editing:
+            arrived = bytearray(self._read(0.0))
+            if was_editing:
+                self._check_length(arrived)
+            while len(arrived) < _MOST_BYTES:
+                if len(arrived) >= _PIECE_BYTES or _SEVERAL_LINES.search(arrived):
+                    pause = _PATIENT_PAUSE_SECONDS if patiently else _USUAL_PAUSE_SECONDS
+                piece = self._read(pause)
+                if not piece:
+                    break
+                arrived += piece
+        # While Linux edits lines, it stores Ctrl-D as a NUL.
+        self.waiting += arrived.replace(b"\0", CTRL_D) if was_editing else arrived
+
+    def read_line(self) -> bytes:
+        """The next line without its end, which the terminal edits. Raises EOFError for Ctrl-D, and Cancelled."""
+        while not (end := _LINE_END.search(self.waiting)):
+            self.waiting += self._next_line()
+        size, ending = end.start(), bytes(end[0])
+        line = self.take(end.end())[:size]
+        if ending == CTRL_D and not line:
+            raise EOFError
+        self.is_in_paste = self.has_text or self._is_ready(0.0)
+        return line
+
+    # Questions.
+
+    def take_answer(self, answers: Collection[str]) -> str | None:
+        """The answer that was given in advance; "" for Ctrl-D, and None if there is none.
+
+        It is a line with one of the `answers`, in any letter case. That line is the next one, or the first that was
+        sent after all the input that is being run. If there is none, all waiting input is collected, so that only what
+        is typed from now on can answer.
+        """
+        answer = self._take_answer_at(0, answers)
+        if answer is None and self._is_ready(self._pause):
+            is_new_line = self.waiting.endswith((b"\r", b"\n"))
+            begin = len(self.waiting) if is_new_line else 0
+            self.waiting += self._next_line()  # only one, because the others may be for the program that runs next
+            answer = self._take_answer_at(begin, answers)
+        if answer is None:
+            self.collect(patiently=True)
+            answer = self._take_answer_at(0, answers)
+        return answer
+
+    def _take_answer_at(self, begin: int, answers: Collection[str]) -> str | None:
+        line = _FIRST_LINE.match(self.waiting, begin)
+        if line is None:
+            return None
+        is_end = line[1] == CTRL_D
+        answer = "" if is_end else _words(line[1])
+        if not (is_end or answer in answers):
+            return None
+        del self.waiting[begin : line.end()]
+        self.is_in_paste = self.has_text or self._is_ready(0.0)
+        return answer
+
+    def take_beginning(self, answers: Collection[str]) -> str:
+        """An answer that was begun in advance, and lacks its Enter; or ""."""
+        begun = _words(self.waiting)
+        if _LINE_END.search(self.waiting) or not any(answer.startswith(begun) for answer in answers):
+            return ""
+        self.waiting.clear()
+        return begun
+
+    def read_answer(self) -> str | None:
+        """The line that is typed from now on; None for Ctrl-D. Raises Cancelled."""
+        line, _, rest = self._next_line().partition(b"\n")
+        self.waiting += rest
+        return None if line == CTRL_D else line.decode("utf-8", "surrogateescape")
+
+    def has_pressed(self, key: bytes) -> bool:
+        """Prepare for a program that reads single keys. Returns whether this key alone was pressed in advance."""
+        self.collect(patiently=True)
+        pressed = re.match(re.escape(key) + rb"(?:\r\n?|\n|\Z)", self.waiting)
+        return bool(pressed and self.take(pressed.end()))
+
+    # The terminal.
+
+    @property
+    def _pause(self) -> float:
+        return _PATIENT_PAUSE_SECONDS if self.is_in_paste else 0.0
+
+    def _is_ready(self, seconds: float) -> bool:
+        """Whether there is something to read within this time, which is so short that no interrupt needs to end it."""
+        if self._descriptor is None or self.is_closed:
+            return False
+        ready = poll()
+        ready.register(self._descriptor, POLLIN)
+        return bool(ready.poll(seconds * 1000))
+
+    def _read(self, seconds: float) -> bytes:
+        """What arrives within this time, while the terminal does not edit lines."""
+        if not self._is_ready(seconds):
+            return b""
+        data = self._read_now()
+        self.is_closed = not data
+        return data
+
+    def _next_line(self) -> bytes:
+        """Wait for a line that the terminal has edited, or CTRL_D. Raises Cancelled."""
+        if self._stream is not None and self._descriptor is None:
+            return self._stream.readline() or CTRL_D
+        wait(self._descriptor, POLLIN)
+        line = self._read_now()
+        self._check_length(line)
+        return line or CTRL_D
+
+    def _read_now(self) -> bytes:
+        assert self._descriptor is not None
+        try:
+            return os.read(self._descriptor, _READ_BYTES)
+        except OSError:  # the terminal is closed
+            return b""
+
+    def _check_length(self, data: bytes | bytearray) -> None:
+        """Only the first line can be cut: behind a whole one, the terminal makes the sender wait instead."""
+        if len(data.partition(b"\n")[0]) >= LONGEST_LINE_BYTES:
+            self.has_cut_line = True
+
+
+def _words(line: bytes | bytearray) -> str:
+    return line.decode("utf-8", "replace").strip().lower()
+
+
+@contextmanager
+def _without_line_editing(descriptor: int) -> Iterator[bool]:
+    """Make half a line readable, too. Yields whether the terminal was editing lines."""
+    import termios
+
+    try:
+        modes = termios.tcgetattr(descriptor)
+    except termios.error:  # it is no terminal, or not any more
+        modes = []
+    if not (modes and modes[3] & termios.ICANON):
+        yield False
+        return
+    *flags, keys = modes
+    flags[3] &= ~termios.ICANON  # in the local modes
+    keys = list(keys)
+    keys[termios.VMIN], keys[termios.VTIME] = 1, 0
+    with suppress(termios.error):
+        termios.tcsetattr(descriptor, termios.TCSANOW, [*flags, keys])
+    try:
+        yield True
+    finally:
+        with suppress(termios.error):
+            termios.tcsetattr(descriptor, termios.TCSANOW, modes)
