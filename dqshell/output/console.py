@@ -6,6 +6,7 @@ import os
 import stat
 from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from copy import copy
 from threading import current_thread, main_thread
 from time import monotonic, strftime
 from typing import TYPE_CHECKING, NamedTuple
@@ -18,7 +19,7 @@ from ..render.settings import Settings
 from ..render.values import sanitize
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
-from .report import Place, explain, explain_as_json, json_line, without_keys
+from .report import Place, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words, fitted
 
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 
 _HELD_BACK = 0.05  # seconds for which rows may be buffered
+_LEAST_WAIT_COLUMNS = 20  # for what is awaited, on a narrow terminal
 _RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light
 _CLEAR_LINE = "\r\x1b[K"
 
@@ -211,7 +213,10 @@ class Console(Listener):
         below: list[str] = []
         if self.is_for_a_person and self.settings.mode in ("auto", "table", "box"):
             names, texts, below = fitted(names, texts, self.environment.width)
-        renderer = self.renderer(fits=False)
+        settings = copy(self.settings)
+        settings.nullvalue = ""  # there is no NULL, from which the text NULL would have to be told
+        with self.formatted(settings):
+            renderer = self.renderer(fits=False)
         renderer.columns(names)
         renderer.rows(texts)
         renderer.finish()
@@ -393,6 +398,9 @@ class Console(Listener):
 
     def _show_wait(self, message: str, way_out: str) -> None:
         if message:
+            room = self.environment.width - 1 - len(way_out)
+            if len(message) > room:  # the way out matters more than the details
+                message = shortened(message.partition(": ")[0], max(room, _LEAST_WAIT_COLUMNS))
             self._show_status(message + way_out, "waiting")
         elif self._status == "waiting":  # a line of progress stays
             self._show_status("", "waiting")
@@ -478,8 +486,17 @@ class Console(Listener):
         if answer in answers:
             return answer
         if line.strip() and not line.strip().isalpha():  # it was meant for the prompt, which tells that it was not run
-            keyboard.waiting += f"{line}\n".encode("utf-8", "surrogateescape")
+            keyboard.add(f"{line}\n".encode("utf-8", "surrogateescape"))
         return ""
+
+    @contextmanager
+    def checking(self) -> Iterator[None]:
+        """Around the queries that decide whether to ask before a statement."""
+        self.is_checking = True
+        try:
+            yield
+        finally:
+            self.is_checking = False
 
     def clock(self) -> float:
         """The time in seconds, without time spent waiting for the user's answers."""

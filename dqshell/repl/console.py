@@ -9,10 +9,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ..commands.framework.unknown_words import INVISIBLE
 from ..config.schema import FLAG
 from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE
-from ..errors import Abandoned, Error, Interrupted
+from ..errors import Abandoned, Error, Interrupted, ProgrammingError
 from ..output.console import Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import Place
@@ -31,6 +32,8 @@ _MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertic
 
 # A step of errors.how_to_find_out. As a dot-command, it needs no options to reach the session's cluster and database.
 _STEP = re.compile(r"^  (?:sudo .*?)?dqshell\S* (transfer --away-from \S+|health --write)(?: .*)?$", re.MULTILINE)
+# Blanks beyond ASCII, which are letters to SQLite.
+_INVISIBLE = re.compile("[\\xa0\\u2000-\\u200f\\u2028\\u2029\\u202f\\u2060\\u3000]")
 
 
 class PromptConsole(Console):
@@ -130,6 +133,8 @@ class PromptConsole(Console):
             # and so is all that follows a Ctrl-C, at which the terminal has dropped the earlier input.
             self.environment.keyboard.collect(patiently=True)
         error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
+        if isinstance(error, ProgrammingError) and not error.advice and _INVISIBLE.search(error.reason):
+            error = error.amended(advice=INVISIBLE)
         if isinstance(error, Interrupted) and error.may_still_run and self._session is not None:
             error = _for_this_release(error, self._session)
         super().error(error, place)

@@ -87,7 +87,7 @@ class PlainEditor:
         if is_private:
             return ""
         history = open_history(self._console.notice, lambda: self._console.preferences.flag("history"))
-        return f"See the end of {history.path}" if history.store(text) else ""
+        return f"The rest is at the end of {history.path}" if history.store(text) else ""
 
 
 class Editor:
@@ -206,7 +206,7 @@ class Editor:
     def keep(self, text: str, is_private: bool) -> str:
         """Make input that was not run the last entry of the history. Returns how to find it."""
         self._history.remember(text, in_file=not is_private)
-        return "Ctrl-P brings it back"
+        return "Ctrl-P recalls the rest"
 
     # Appearance.
 

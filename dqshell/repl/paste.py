@@ -34,7 +34,7 @@ def drop_rest(keyboard: Keyboard) -> Rest:
     text = _KEYS.sub("", re.sub(r"\r\n?", "\n", data.decode("utf-8", "surrogateescape")))
     inputs = list(_inputs(text))
     if interrupt < 0:
-        keyboard.waiting += _take_what_stays(inputs, data)
+        keyboard.add(_take_what_stays(inputs, data))
     size = sum(map(_size, inputs))
     is_private = any(each.startswith(" ") for each in inputs)
     return Rest("\n".join(inputs).strip("\n"), size, is_private)

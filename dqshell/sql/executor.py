@@ -146,7 +146,8 @@ class Executor:
         if may_destroy or statement.deletes_database:
             from .destructive import ask_about
 
-            ask_about(statement, self.session, self._console)
+            with self._console.checking():
+                ask_about(statement, self.session, self._console)
         return True
 
     def _ask_if_long(self, statement: Statement, params: Sequence[Value]) -> None:
@@ -154,7 +155,8 @@ class Executor:
 
         is_watching = self._console.is_watching
         if not (is_watching and statement.sql == self._watched):
-            ask_if_long(statement, params, self.session, self._console)
+            with self._console.checking():
+                ask_if_long(statement, params, self.session, self._console)
         self._watched = statement.sql if is_watching else ""
 
     def _stored_values(self, sql: str) -> Sequence[Value]:

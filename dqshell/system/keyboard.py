@@ -45,6 +45,7 @@ class Keyboard:
         self._descriptor = descriptor
         self._stream = stream
         self.waiting = bytearray()
+        self._later: list[int] = []  # for lines that came while others waited: their distance from the end
         self.is_in_paste = False
         self.has_cut_line = False
         self.is_closed = False
@@ -80,12 +81,20 @@ class Keyboard:
                     break
                 arrived += piece
         # While Linux edits lines, it stores Ctrl-D as a NUL.
-        self.waiting += arrived.replace(b"\0", CTRL_D) if was_editing else arrived
+        self.add(arrived.replace(b"\0", CTRL_D) if was_editing else arrived)
+
+    def add(self, data: bytes | bytearray) -> None:
+        """Let this wait behind the rest."""
+        if data:
+            self._later = [distance + len(data) for distance in self._later if distance < len(self.waiting)]
+            if self.waiting.endswith((b"\r", b"\n")):
+                self._later.append(len(data))
+            self.waiting += data
 
     def read_line(self) -> bytes:
         """The next line without its end, which the terminal edits. Raises EOFError for Ctrl-D, and Cancelled."""
         while not (end := _LINE_END.search(self.waiting)):
-            self.waiting += self._next_line()
+            self.add(self._next_line())
         size, ending = end.start(), bytes(end[0])
         line = self.take(end.end())[:size]
         if ending == CTRL_D and not line:
@@ -102,20 +111,25 @@ class Keyboard:
         sent after all the input that is being run. If there is none, all waiting input is collected, so that only what
         is typed from now on can answer.
         """
-        answer = self._take_answer_at(0, answers)
+        answer = self._take_first_answer(answers)
         if answer is None and self._is_ready(self._pause):
-            is_new_line = self.waiting.endswith((b"\r", b"\n"))
-            begin = len(self.waiting) if is_new_line else 0
-            self.waiting += self._next_line()  # only one, because the others may be for the program that runs next
-            answer = self._take_answer_at(begin, answers)
+            self.add(self._next_line())  # only one, because the others may be for the program that runs next
+            answer = self._take_first_answer(answers)
         if answer is None:
             self.collect(patiently=True)
-            answer = self._take_answer_at(0, answers)
+            answer = self._take_first_answer(answers)
+        return answer
+
+    def _take_first_answer(self, answers: Collection[str]) -> str | None:
+        later = [len(self.waiting) - distance for distance in self._later if distance < len(self.waiting)]
+        answer = self._take_answer_at(0, answers)
+        if answer is None and later and (answer := self._take_answer_at(later[0], answers)) is not None:
+            self._later = self._later[-len(later) :][1:]
         return answer
 
     def _take_answer_at(self, begin: int, answers: Collection[str]) -> str | None:
         line = _FIRST_LINE.match(self.waiting, begin)
-        if line is None:
+        if line is None or (begin and line[1] == CTRL_D):  # behind other lines, that means to leave
             return None
         is_end = line[1] == CTRL_D
         answer = "" if is_end else _words(line[1])
@@ -136,7 +150,7 @@ class Keyboard:
     def read_answer(self) -> str | None:
         """The line that is typed from now on; None for Ctrl-D. Raises Cancelled."""
         line, _, rest = self._next_line().partition(b"\n")
-        self.waiting += rest
+        self.add(rest)
         return None if line == CTRL_D else line.decode("utf-8", "surrogateescape")
 
     def has_pressed(self, key: bytes) -> bool:

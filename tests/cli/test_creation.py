@@ -291,7 +291,9 @@ def test_at_a_terminal_it_is_asked(answer: str, tables: int, servers: str, new: 
         assert f"This creates the database '{new}', which does not exist. Go on? [y/N]" in screen.lines[-1]
         screen.type(f"{answer}\r")
         screen.wait_for(lambda: screen.before_cursor == "$ ", "the end")
-        assert any(line.startswith("error: cancelled; not applied") for line in screen.lines) == (tables == 0)
+        assert any(line.startswith("error: the statement was not run; not applied") for line in screen.lines) == (
+            tables == 0
+        )
     assert within("-s", servers, new, "SELECT count(*) FROM sqlite_schema").stdout == ("1\n" if tables else "")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from tests.cli.program import command, surroundings
@@ -10,7 +11,7 @@ from tests.limits import LIMIT
 from tests.screen import Screen
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
 ENTER, TAB, BACKSPACE, UP = "\r", "\t", "\x7f", "\x1b[A"
@@ -109,6 +110,16 @@ class Terminal(Screen):
         while not lines[row].endswith(end):
             row += 1
         return lines[row + 1 : -1]
+
+    @contextmanager
+    def busy(self, then: str = "") -> Iterator[None]:
+        """Keep a command running, so that what is typed meanwhile waits. `then`: lines that come with the command."""
+        gate = self.home / "gate"
+        self.type(f".system echo bu''sy; until rm gate 2>/dev/null; do sleep 0.01; done{ENTER}{then}")
+        self.expect("busy")
+        yield
+        self.wait_for(lambda: True, "the echo")
+        gate.touch()
 
     @property
     def _typed(self) -> str:

@@ -113,10 +113,11 @@ def test_the_words_of_other_shells_lead_out(text: str) -> None:
 
 
 def test_backslash_g_ends_a_statement_and_asks_for_one_column_a_line() -> None:
-    assert ended("SELECT 1\\G") == ended("SELECT 1 \\gx ;") == ("SELECT 1;", True)
-    assert ended("SELECT 1\\g") == ("SELECT 1;", False)
-    assert ended("SELECT\n1\\watch 3") == (".watch 3 SELECT 1", False)
-    assert ended("SELECT -- why\n'a  b' \\watch") == (".watch 2 SELECT 'a  b'", False)
+    assert ended("SELECT 1\\G") == ended("SELECT 1; \\gx ;") == ([], "SELECT 1", "\\gx")
+    assert ended("SELECT 1\\g") == ([], "SELECT 1", "\\g")
+    assert ended("SELECT -- why\n'a\n  b' \\watch 3") == ([], "SELECT -- why\n'a\n  b'", "\\watch 3")
+    for text in "SELECT 1; -- see \\watch 1", "SELECT 1; DELETE FROM t -- \\g", "SELECT 1;\n.print \\g":
+        assert ended(text) is None, "it is in a comment or a command"
     assert ended("SELECT 'a\\G") is None, "it is in a string"
     assert ended("SELECT 1") is None
     assert is_complete("SELECT 1\\G")

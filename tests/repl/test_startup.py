@@ -104,14 +104,15 @@ def test_startup_commands_run_once_and_in_order(cluster: Sandbox, database: str)
 def test_a_startup_command_that_fails_skips_the_rest(cluster: Sandbox, database: str) -> None:
     config = 'shell.startup = [".print before", "SELECT * FROM nope", ".print after"]'
     results, messages = at_prompt(cluster.addresses, database, config, ".print typed\r")
-    assert results == "before\ntyped\n"
+    assert results == "before\n"
     assert messages == Facts("no such table", "config.toml, line 1", "1 command after it was not run")
+    assert messages == Facts("1 statement after it was not run"), "what was typed ahead depends on it, too"
 
 
 def test_without_a_leader_the_prompt_opens_and_says_what_was_not_run() -> None:
     config = 'shell.startup = [".print before", "DELETE FROM t", ".print after"]'
     results, messages = at_prompt([NOBODY], "db", config, ".print typed\r", quiet=True)
-    assert results == "before\ntyped\n"
+    assert results == "before\n"
     assert messages == Facts("`DELETE FROM t`", "was not run, because no leader was found")
 
 

@@ -398,7 +398,7 @@ def test_what_empties_a_table_is_asked_about_until_one_says_not_to(terminal: Ter
     terminal.type(f"DELETE FROM users;{ENTER}")
     terminal.wait_for(lambda: terminal.lines[-1].endswith("Go on? [y/N]"), "the question again")
     terminal.type(f"n{ENTER}")
-    terminal.expect("error: cancelled")
+    terminal.expect("error: the statement was not run")
     assert terminal.run("SELECT count(*) FROM users;") == ["2"]
     terminal.run(".set confirm off")
     assert terminal.run("DELETE FROM users;") == []

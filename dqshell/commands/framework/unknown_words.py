@@ -12,6 +12,7 @@ from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run
 
 _DIGITS = "0123456789"
+INVISIBLE = "The input has an invisible character, as text from a web page or a chat often has. Delete it."
 
 # Commands of patronictl, etcdctl and similar tools, and ours for each.
 FOREIGN_COMMANDS = {
@@ -107,7 +108,7 @@ def unknown_at_prompt(word: str, commands: Collection[str]) -> InterfaceError:
     """The error for input that begins with this word, and is neither a command nor SQL."""
     advice = _advice_at_prompt(word, commands)
     if not word[0].isprintable():
-        advice = "That is an invisible character, as in text from a web page or a chat. Delete it."
+        advice = INVISIBLE
     if word[0].isalpha() or word[0] in "/:":
         return InterfaceError(f"unknown command {word!r}", advice=advice)
     return InterfaceError(f"no SQL begins with {word!r}", advice=advice)

@@ -39,7 +39,7 @@ _KEYS = {
     "Right, Ctrl-E": "accept the grey suggestion",
     "Ctrl-P, Ctrl-N": "go to the previous or next entry of the history",
     "Up, Down": "the same, among the entries that begin with what you typed",
-    "Ctrl-R": "search the history",
+    "Ctrl-R": "search the history; Enter selects, and a second Enter runs",
     "Ctrl-A, Ctrl-E": "go to the beginning or the end of the line",
     "Alt-B, Alt-F": "go back or forward by one word",
     "Ctrl-W, Ctrl-U": "cut the last word, or everything before the cursor",
@@ -47,7 +47,7 @@ _KEYS = {
     "Ctrl-_": "undo",
     "F4, Ctrl-X Ctrl-E": "edit the input in $EDITOR",
     "Ctrl-L": "clear the screen",
-    "Ctrl-C": "discard the input, or stop waiting for a statement",
+    "Ctrl-C": "discard the input; stop a paste, or the wait for a statement",
     "Ctrl-D": "leave",
 }
 _BACKSLASH = {

@@ -87,7 +87,8 @@ def _shell(shell: Shell, line: str) -> None:
 def _edit(shell: Shell, statement: str = "") -> bool | None:
     """Edit the last statement, and run it.
 
-    It opens in $VISUAL or $EDITOR. Nothing is run if you change nothing, or delete everything.
+    That is the one that you gave last, even if it failed. It opens in $VISUAL or $EDITOR. Nothing is run if you change
+    nothing, or delete everything.
     """
     import subprocess
     from tempfile import NamedTemporaryFile

@@ -391,7 +391,7 @@ class Interpreter:
             is_unsent = self.recent.latest is before
             if is_unsent:
                 self.recent.add_unsent(sql)
-            if isinstance(error, Declined) or (is_unsent and isinstance(error, Error)):
+            if isinstance(error, Declined) or (is_unsent and not self._in_script and isinstance(error, Error)):
                 raise not_run(error) from None
             raise
         finally:
@@ -400,9 +400,10 @@ class Interpreter:
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
         """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""
-        return self.is_guarded and self._guard.check(
-            statement, self.session, is_typed, self._one_transaction is not None
-        )
+        if not self.is_guarded:
+            return False
+        with self.console.checking():
+            return self._guard.check(statement, self.session, is_typed, self._one_transaction is not None)
 
     def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
         if self.reads_script:

@@ -110,6 +110,7 @@ class Connection(Exchange, ABC):
         self._decoder = RowDecoder()
         self._database: str | None = None
         self._query = ""  # the statement whose rows are awaited
+        self.is_checking = False  # whether that is a query of our own before the user's statement
         self._is_dumping = False
 
     @classmethod
@@ -545,9 +546,10 @@ class Unsent:
         self._connection = connection
 
     def __enter__(self) -> None:
-        pass
+        self._was_checking, self._connection.is_checking = self._connection.is_checking, True
 
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
+        self._connection.is_checking = self._was_checking
         if isinstance(error, TimedOut):
             self._connection.close()
             # Only the reason: the details assume that the statement was sent.

@@ -91,6 +91,7 @@ class _Rest:
         self._connection = connection
         self._failure = failure
         self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
+        self._is_check = connection.is_checking or cleanup.listener.is_checking
         self._begun = monotonic()
         self._is_explained = False
         self._is_recalled = Event()  # tells the thread to stop
@@ -230,10 +231,12 @@ class _Rest:
             danger = "keeps the database locked"
         else:
             danger = "may crash if more than 30 MB are written meanwhile"
-        return (
-            f"dqlite cannot cancel a query. {self._connection.address} runs it in the background, and {danger}. "
-            f"Wait for its end, or {way_out or _KILL}"
-        )
+        node = self._connection.address
+        if self._is_check:
+            what = f"the statement was not sent. {node} has not finished a query with which dqshell checks it"
+        else:
+            what = f"dqlite cannot cancel a query. {node} runs it in the background"
+        return f"{what}, and {danger}. Wait for its end, or {way_out or _KILL}"
 
     def recall(self) -> None:
         """Take the work back from the thread, and `finish` it."""

@@ -13,6 +13,8 @@ class Listener:
 
     works_on = False
     """Whether a person is waiting to type more, so that unwanted results are discarded in the background."""
+    is_checking = False
+    """Whether the running query only checks a statement that has not been sent yet."""
 
     def warning(self, message: str) -> None:
         """A node is in danger, and somebody must act. It may be called from another thread."""

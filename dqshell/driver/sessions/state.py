@@ -98,6 +98,7 @@ class State:
         if not connection.is_valid():
             self.lose(NotSent("the connection was closed", node=connection.address))
         elif monotonic() - connection.last_used >= _IDLE:
+            connection.is_checking = True
             try:
                 if self.transaction.is_open or self.link.is_bare:  # reading could make it impossible to write later
                     connection.reset_session()
@@ -105,6 +106,8 @@ class State:
                     self.declared.look(connection)
             except DatabaseError as error:
                 self.drop_if_closed(error)  # otherwise the node is there, and refuses only the question
+            finally:
+                connection.is_checking = False
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,
