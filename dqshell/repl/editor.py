@@ -27,7 +27,7 @@ from .appearance import forgotten, text_of, toolbar
 from .colours import InputLexer, style, without_colour
 from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
-from .input import IsCommand, ends_input, misplaced
+from .input import EnterRule, IsCommand, misplaced
 from .key_reader import KeyReader
 from .keys import handle_next_line, handle_waiting_keys, key_bindings
 from .ornaments import GuardedCompleter, GuardedLexer, GuardedSuggestions, Ornaments
@@ -50,7 +50,7 @@ class PlainEditor:
     def __init__(self, console: PromptConsole, prompt: PromptText, is_command: IsCommand) -> None:
         self._console = console
         self._prompt = prompt
-        self._is_command = is_command
+        self._rule = EnterRule(is_command)
 
     def read(self, begun: str = "") -> str:
         """Read lines until the input is complete. `begun` has the lines above. Raises EOFError, Cancelled."""
@@ -68,11 +68,13 @@ class PlainEditor:
                 lines.append(keyboard.read_line().decode("utf-8", "surrogateescape"))
                 text = "\n".join(lines)
                 is_pasted = was_in_paste or keyboard.is_in_paste
-                if keyboard.has_cut_line or ends_input(text, is_pasted, self._is_command):
+                if keyboard.has_cut_line or self._rule.ends_input(text, is_pasted):
                     return text
                 if not is_pasted and (message := misplaced(lines[-1])):
                     self._console.notice(message)
         except (EOFError, Cancelled):
+            if b"\n" not in keyboard.waiting:  # half a line is discarded, as the terminal does with its own
+                keyboard.waiting.clear()
             self._console.say("")
             raise
 

@@ -28,11 +28,24 @@ _ENDING = re.compile(r"\\(?P<command>g|G|gx|watch(?:[ \t]+[\d.]+)?)[;\s]*")
 _VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))
 
 
-def ends_input(text: str, is_pasted: bool, is_command: IsCommand) -> bool:
-    """Whether Enter behind this text hands it over. `is_pasted`: its last line came together with another one."""
-    if is_complete(text):
-        return True
-    return not is_pasted and bool(unknown_word(text) or interruption(text, is_command))
+class EnterRule:
+    """Decides whether Enter hands the input over, or begins another line."""
+
+    def __init__(self, is_command: IsCommand) -> None:
+        self._is_command = is_command
+        self._unfinished: str | None = None  # the last text that needed another line
+
+    def ends_input(self, text: str, is_pasted: bool) -> bool:
+        """`is_pasted`: the last line of the text came together with another one."""
+        above, _, line = text.rpartition("\n")
+        # Without this, each line of a long statement would have all lines above it scanned again.
+        may_have_ended = above != self._unfinished or any(mark in line for mark in (";", "\\", "*/"))
+        if may_have_ended and is_complete(text):
+            return True
+        if not is_pasted and (unknown_word(text) or interruption(text, self._is_command)):
+            return True
+        self._unfinished = text
+        return False
 
 
 def is_complete(text: str) -> bool:

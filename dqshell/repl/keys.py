@@ -23,7 +23,7 @@ from prompt_toolkit.key_binding.bindings.named_commands import get_by_name
 from prompt_toolkit.key_binding.vi_state import InputMode
 from prompt_toolkit.keys import Keys
 
-from .input import IsCommand, ends_input, interruption, is_complete, misplaced, open_quote
+from .input import EnterRule, IsCommand, interruption, is_complete, misplaced, open_quote
 
 if TYPE_CHECKING:
     from prompt_toolkit.application import Application
@@ -40,13 +40,14 @@ _HISTORY_KEYS = re.compile(rb"[\x10\x12]|\x1b[\[O]A")  # Ctrl-P, Ctrl-R and Up
 def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str], object]) -> KeyBindings:
     """The keys in addition to those of prompt_toolkit. `tell` shows a notice."""
     keys = KeyBindings()
+    rule = EnterRule(is_command)
 
     @keys.add("enter", filter=_TYPING)
     def _run(event: KeyPressEvent) -> None:
         """Run complete input; otherwise start a new line."""
         buffer = event.current_buffer
         text = buffer.text
-        if not ends_input(text, reader.is_pasted, is_command):
+        if not rule.ends_input(text, reader.is_pasted):
             message = misplaced(buffer.document.current_line)
             buffer.newline(copy_margin=False)
             if message and not reader.is_pasted:

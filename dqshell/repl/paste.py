@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..system.keyboard import CTRL_C, CTRL_D, Keyboard
-from .input import is_complete, is_quit, is_yes, items_of
+from .input import EnterRule, is_complete, is_quit, is_yes, items_of
 
 _KEYS = re.compile(r"\x1b(?:\[[\d;]*[A-Za-z~]|O.)?|[\x00-\x08\x0b-\x1f\x7f]")  # they edit, and are no text
 _QUIT = re.compile(r"\s*\.(?:q|quit|exit)\b[ \d;]*")
@@ -56,10 +56,10 @@ def _take_what_stays(inputs: list[str], data: bytes) -> bytes:
 def _inputs(text: str) -> Iterator[str]:
     """The inputs that the prompt would have made of this text, without blank ones and answers."""
     lines: list[str] = []
+    rule = EnterRule(bool)
     for line in text.split("\n"):
         lines.append(line)
-        may_be_last = len(lines) == 1 or any(mark in line for mark in (";", "\\", "*/"))  # only saves time
-        if may_be_last and is_complete(whole := "\n".join(lines)):
+        if rule.ends_input(whole := "\n".join(lines), is_pasted=True):
             lines = []
             if whole.strip() and not is_yes(whole):
                 yield whole

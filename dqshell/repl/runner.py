@@ -56,7 +56,8 @@ class Runner:
             self._work(items, lambda: interpreter.run_instead(sql, from_mysql(interpreter, sql)))
         else:  # it cannot be SQL, and need not be sent to find out
             interpreter.recent.add_unsent(sql)
-            self.refuse(unknown_at_prompt(word, interpreter.commands))
+            self._console.error(unknown_at_prompt(word, interpreter.commands))
+            self.must_stop = not interpreter.options.keeps_going
 
     def _run_ended(self, ending: Ending) -> bool:
         """Run input that ends with a command of psql, which does its work on the last statement."""

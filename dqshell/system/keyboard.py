@@ -12,7 +12,7 @@ import re
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from select import POLLIN, poll
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from .interrupts import wait
 
@@ -151,7 +151,7 @@ class Keyboard:
         """The line that is typed from now on; None for Ctrl-D. Raises Cancelled."""
         line, _, rest = self._next_line().partition(b"\n")
         self.add(rest)
-        return None if line == CTRL_D else line.decode("utf-8", "surrogateescape")
+        return None if line.endswith(CTRL_D) else line.decode("utf-8", "surrogateescape")
 
     def has_pressed(self, key: bytes) -> bool:
         """Prepare for a program that reads single keys. Returns whether this key alone was pressed in advance."""
@@ -183,12 +183,18 @@ class Keyboard:
 
     def _next_line(self) -> bytes:
         """Wait for a line that the terminal has edited, or CTRL_D. Raises Cancelled."""
-        if self._stream is not None and self._descriptor is None:
-            return self._stream.readline() or CTRL_D
-        wait(self._descriptor, POLLIN)
-        line = self._read_now()
-        self._check_length(line)
-        return line or CTRL_D
+        if self._descriptor is None:
+            return (self._stream and self._stream.readline()) or CTRL_D
+        line = b""
+        while b"\n" not in line:  # a program may have switched the editing off, to send long lines
+            wait(self._descriptor, POLLIN)
+            piece = self._read_now()
+            if not piece:
+                return line + CTRL_D
+            line += piece
+        if _editing_modes(self._descriptor):
+            self._check_length(line)
+        return line
 
     def _read_now(self) -> bytes:
         assert self._descriptor is not None
@@ -207,16 +213,24 @@ def _words(line: bytes | bytearray) -> str:
     return line.decode("utf-8", "replace").strip().lower()
 
 
-@contextmanager
-def _without_line_editing(descriptor: int) -> Iterator[bool]:
-    """Make half a line readable, too. Yields whether the terminal was editing lines."""
+def _editing_modes(descriptor: int) -> list[Any]:
+    """The modes of the terminal if it edits lines; otherwise none."""
     import termios
 
     try:
         modes = termios.tcgetattr(descriptor)
     except termios.error:  # it is no terminal, or not any more
-        modes = []
-    if not (modes and modes[3] & termios.ICANON):
+        return []
+    return modes if modes[3] & termios.ICANON else []
+
+
+@contextmanager
+def _without_line_editing(descriptor: int) -> Iterator[bool]:
+    """Make half a line readable, too. Yields whether the terminal was editing lines."""
+    import termios
+
+    modes = _editing_modes(descriptor)
+    if not modes:
         yield False
         return
     *flags, keys = modes

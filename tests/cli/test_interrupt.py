@@ -230,23 +230,32 @@ def test_sigterm_in_the_background_of_a_shell_where_ctrl_c_is_ignored(cluster: S
     assert stderr.startswith(b"error: interrupted"), stderr
 
 
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(4)
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("watched", [".watch 0.1 SELECT 'begun'", ".nodes --watch 0.1"])
 @pytest.mark.parametrize("options", [[], ["--transaction"], ["--keep-going"]])
-def test_sigterm_ends_the_whole_script_also_where_ctrl_c_ends_only_a_watch(
-    watched: str, options: list[str], cluster: Sandbox, database: str
+def test_sigterm_ends_the_whole_script_in_a_watch_as_ctrl_c_does(
+    number: signal.Signals, watched: str, options: list[str], cluster: Sandbox, database: str
 ) -> None:
     script = ["CREATE TABLE t (a);", "INSERT INTO t VALUES (1);", watched, "INSERT INTO t VALUES (2);"]
     with Running("-s", cluster.addresses[0], *options, database, *script) as running:
         assert running.stdout.readline()
-        running.interrupt(signal.SIGTERM)
+        running.interrupt(number)
         _, done = running.seconds_to_finish()
-    assert (done.code, "error: interrupted" in done.stderr) == (-signal.SIGTERM, True), done
+    assert (done.code in (-number, 128 + number), "error: interrupted" in done.stderr) == (True, True), done
     with Session(cluster.addresses, database) as session:
         tables = session.run("SELECT name FROM sqlite_schema").fetchall()
         assert tables == ([] if options == ["--transaction"] else [("t",)])
         if tables:
             assert session.run("SELECT a FROM t").fetchall() == [(1,)]
+
+
+def test_ctrl_c_is_the_usual_end_of_a_watch_that_nothing_follows(cluster: Sandbox, database: str) -> None:
+    with Running("-s", cluster.addresses[0], database, ".watch 0.1 SELECT 'begun'") as running:
+        assert running.stdout.readline()
+        running.interrupt(signal.SIGINT)
+        _, done = running.seconds_to_finish()
+    assert (done.code, done.stderr.strip()) == (0, "")
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])

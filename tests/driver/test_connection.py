@@ -545,7 +545,7 @@ def test_an_answer_that_came_while_we_were_stopped_counts(peer: Peer, monkeypatc
     peer.says(LEADS)
     assert peer.connection.leader() == LEADS
     peer.says(messages.encode(LEADS)[:5])
-    with pytest.raises(NodeUnreachable, match="no answer"):
+    with pytest.raises(NodeUnreachable, match=r"^no answer"):  # without the name of the request
         peer.connection.leader()
 
 

@@ -22,6 +22,19 @@ COLUMNS = ("name", "alive", "count", "error")
 ROWS = [("a", True, 1, None), ("b", False, 0, "it's gone")]
 
 
+def test_a_long_line_about_a_wait_keeps_its_way_out() -> None:
+    out = console(on_terminal=True)
+    out.waiting("no leader for 3.0 s of at most 15 s: " + "n1.invalid:9001 knows no leader; " * 3)
+    assert said(out.environment.stderr) == "\r\x1b[Kno leader for 3.0 s of at most 15 s (Ctrl-C stops waiting)"
+
+
+def test_a_table_of_our_own_shows_the_word_null_as_it_is() -> None:
+    out = console(on_terminal=True, mode="auto")
+    out.settings.for_terminal, out.settings.nullvalue = True, "NULL"
+    out.show(["default"], [("NULL",), ("'NULL'",)])
+    assert said(out.environment.stdout).splitlines()[3:5] == ["| NULL    |", "| 'NULL'  |"]
+
+
 def test_results_and_messages_do_not_mix() -> None:
     out = console()
     out.line("a result")

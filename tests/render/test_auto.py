@@ -35,6 +35,29 @@ def test_what_fits_is_a_table_to_the_last_cell() -> None:
     assert rendered(["id", "xyz"], [[(1, "abc")]], None) == table
 
 
+@pytest.mark.parametrize(
+    ("mode", "options", "for_terminal", "row"),
+    [
+        ("auto", {}, True, "|  1 | 7  |"),
+        ("auto", {"numbers": "left"}, True, "| 1  | 7  |"),
+        ("auto", {}, False, "| 1  | 7  |"),
+        ("table", {}, True, "| 1  | 7  |"),
+    ],
+)
+def test_only_the_default_table_of_a_terminal_aligns_numbers_to_the_right(
+    mode: str, options: dict[str, str], for_terminal: bool, row: str
+) -> None:
+    settings = Settings()
+    settings.set_mode(mode, options=options)
+    settings.for_terminal, settings.max_width = for_terminal, 80
+    written: list[str] = []
+    renderer = open_renderer(settings, written.append)
+    renderer.columns(["id", "no"])
+    renderer.rows([(1, "7"), (None, "8")])
+    renderer.finish()
+    assert row in "".join(written).splitlines()
+
+
 def test_what_is_wider_goes_down_the_page() -> None:
     lines = rendered(["id", "xyz"], [[(1, "abc")], [(2, "d")]], 11)
     assert lines[1:3] == [" id: 1", "xyz: abc"]

@@ -2,12 +2,29 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.cli.test_silent_nodes import ENDLESS
 from tests.conftest import server_version
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_C, ENTER, Terminal
+
+
+def test_a_statement_that_was_never_sent_is_not_said_to_run(fresh_cluster, tmp_path) -> None:
+    node = fresh_cluster(1)
+    with Terminal("-s", node.addresses[0], "--timeout", "2", "d", "-f", "list", home=tmp_path) as terminal:
+        terminal.run("CREATE TABLE t (n); INSERT INTO t VALUES (1);")
+        node.pause(1)
+        terminal.type(f"DELETE FROM t;{ENTER}")
+        terminal.expect("(Ctrl-C stops waiting)")
+        terminal.type(CTRL_C)
+        terminal.expect("this statement was not run")
+        node.resume(1)
+        terminal.prompt()
+        assert not re.search(r"runs? it", terminal.text)
+        assert terminal.run(".last 1")[-1] == Facts("not applied", "DELETE FROM t")
 
 
 @pytest.mark.slow

@@ -123,6 +123,27 @@ def test_a_line_that_the_terminal_has_cut_off_is_not_run(prompt, rows):
     assert rows() == [1, 2]
 
 
+@pytest.mark.parametrize("kind", ["dumb"])
+def test_a_shell_command_does_not_get_the_rest_of_its_paste(prompt, rows):
+    prompt.type(".system ./thief\nBEGIN;\nDELETE FROM t WHERE a > 0;\nROLLBACK;\n.quit\n")
+    assert (prompt.wait_for_end(), rows(), (prompt.home / "stolen").read_text()) == (0, [1, 2], "")
+
+
+@pytest.mark.parametrize("kind", ["dumb"])
+def test_a_program_may_switch_the_editing_of_lines_off_to_send_long_ones(prompt, rows):
+    prompt.run(".system stty -icanon")
+    prompt.type(f"DELETE FROM t WHERE a > 0 {' ' * 5000} AND a < 2;\n.quit\n")
+    assert (prompt.wait_for_end(), rows()) == (0, [2])
+
+
+def test_ctrl_c_stops_a_long_paste_wherever_it_comes(prompt, rows):
+    prompt.type("".join(f"INSERT INTO t VALUES ({number});\r" for number in range(3, 1000)))
+    prompt.read_until("(9)")
+    prompt.type(CTRL_C)
+    prompt.expect("statements after it were not run")
+    assert len(rows()) < 900
+
+
 @pytest.mark.parametrize("reader", [f".set pager on\n{MANY}", "SELECT 1;\n.edit"], ids=["pager", "editor"])
 def test_no_other_program_gets_waiting_lines(reader, prompt, rows):
     with prompt.busy(then=f"{reader}\n"):

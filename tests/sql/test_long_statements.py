@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.commands.prompt import session as session_commands
+from dqshell.commands.prompt import watching
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Cancelled, Interrupted, ReadCutOff
@@ -65,7 +65,7 @@ def test_watch_asks_once(session, monkeypatch):
         if len(rounds) == 3:
             raise Cancelled
 
-    monkeypatch.setattr(session_commands, "sleep", sleep)
+    monkeypatch.setattr(watching, "sleep", sleep)
     results, messages = typed(session, f".watch 1 {LONG}", answers="y\n")
     assert (results.splitlines().count("42"), messages.count("[y/N]")) == (3, 1)
 

@@ -69,6 +69,9 @@ def _shell(shell: Shell, line: str) -> None:
     import subprocess
 
     shell.console.flush()
+    keyboard = shell.console.environment.keyboard
+    if keyboard.is_in_paste:  # the rest is for the prompt, but a command like ssh would swallow it
+        keyboard.collect()
     process = subprocess.Popen(line, shell=True)
     try:
         code = wait_for_end(process)
