@@ -112,7 +112,7 @@ class Prompt:
         except Quit:
             goes_on = not self._may_leave()
         while goes_on and not self._console.environment.is_ending:
-            if self._runner.must_stop:
+            if self._runner.must_stop or self._editor.has_ctrl_c_waiting():
                 self._stop_paste()
             self._console.show_news()
             self._follow_colour()

@@ -78,6 +78,10 @@ class PlainEditor:
             self._console.say("")
             raise
 
+    def has_ctrl_c_waiting(self) -> bool:
+        """Here, Ctrl-C is always a signal."""
+        return False
+
     def apply_preferences(self) -> None:
         """There is nothing to choose."""
 
@@ -168,10 +172,7 @@ class Editor:
         self._keyboard.is_in_paste &= self._keyboard.has_text
         try:
             with self.app.input.raw_mode():
-                # From here on, Ctrl-C is a key. One that waits behind other lines must stop them, as the signal does.
-                raise_if_interrupted()
-                if CTRL_C in self._keyboard.waiting:
-                    raise Cancelled("interrupted")
+                raise_if_interrupted()  # from here on, Ctrl-C is a key
                 return self._session.prompt(
                     lambda: self._prompt(self._columns),
                     default=begun,
@@ -183,6 +184,11 @@ class Editor:
             signal.signal(signal.SIGINT, handler)  # prompt_toolkit before 3.0.42 leaves another one
             listen()  # asyncio has redirected the signals in the meantime
             forget()
+
+    def has_ctrl_c_waiting(self) -> bool:
+        """Whether Ctrl-C has come as a key, and waits behind the lines that it is meant to stop."""
+        self._keyboard.collect()
+        return CTRL_C in self._keyboard.waiting
 
     def _before_keys(self) -> None:
         self._watch_background()

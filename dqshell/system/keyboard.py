@@ -87,7 +87,7 @@ class Keyboard:
         """Let this wait behind the rest."""
         if data:
             self._later = [distance + len(data) for distance in self._later if distance < len(self.waiting)]
-            if self.waiting.endswith((b"\r", b"\n")):
+            if _is_between_statements(self.waiting):
                 self._later.append(len(data))
             self.waiting += data
 
@@ -113,10 +113,12 @@ class Keyboard:
         """
         answer = self._take_first_answer(answers)
         if answer is None and self._is_ready(self._pause):
-            self.add(self._next_line())  # only one, because the others may be for the program that runs next
+            self.add(self._waiting_line())  # only one, because the others may be for the program that runs next
             answer = self._take_first_answer(answers)
         if answer is None:
+            size, later = len(self.waiting), self._later
             self.collect(patiently=True)
+            self._later = [distance + len(self.waiting) - size for distance in later]  # this was waiting all along
             answer = self._take_first_answer(answers)
         return answer
 
@@ -181,6 +183,15 @@ class Keyboard:
         self.is_closed = not data
         return data
 
+    def _waiting_line(self) -> bytes:
+        """As much of the next line as is there."""
+        line = bytearray()
+        while not line.endswith((b"\r", b"\n", CTRL_D)) and self._is_ready(0.0):
+            line += self._read_now(1) or CTRL_D
+        if self._descriptor is not None and _editing_modes(self._descriptor):
+            self._check_length(line)
+        return bytes(line)
+
     def _next_line(self) -> bytes:
         """Wait for a line that the terminal has edited, or CTRL_D. Raises Cancelled."""
         if self._descriptor is None:
@@ -196,10 +207,10 @@ class Keyboard:
             self._check_length(line)
         return line
 
-    def _read_now(self) -> bytes:
+    def _read_now(self, size: int = _READ_BYTES) -> bytes:
         assert self._descriptor is not None
         try:
-            return os.read(self._descriptor, _READ_BYTES)
+            return os.read(self._descriptor, size)
         except OSError:  # the terminal is closed
             return b""
 
@@ -207,6 +218,13 @@ class Keyboard:
         """Only the first line can be cut: behind a whole one, the terminal makes the sender wait instead."""
         if len(data.partition(b"\n")[0]) >= LONGEST_LINE_BYTES:
             self.has_cut_line = True
+
+
+def _is_between_statements(text: bytearray) -> bool:
+    """Whether this ends with a whole line that seems to be a command, or the end of a statement."""
+    lines = text[-LONGEST_LINE_BYTES:].strip().splitlines()
+    is_whole = text.endswith((b"\r", b"\n")) and bool(lines)
+    return is_whole and (lines[-1].endswith(b";") or lines[-1].startswith((b".", b"\\")))
 
 
 def _words(line: bytes | bytearray) -> str:

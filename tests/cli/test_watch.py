@@ -165,7 +165,7 @@ def test_a_dot_command_in_a_pipe_writes_the_same_json(cluster: Sandbox, database
         assert (list(event), event["event"]) == (KEYS, "node_joined")
         running.interrupt()
         done = running.finish()
-    assert (done.code, done.stdout.splitlines()[-1]) == (0, "afterwards"), "as with `.watch`, Ctrl-C ends only that"
+    assert (done.code, "afterwards" in done.stdout) == (130, False), "as with `.watch`, Ctrl-C stops the script"
 
 
 def test_in_a_pipe_every_change_is_a_line_of_json(fresh_cluster: ClusterFactory) -> None:

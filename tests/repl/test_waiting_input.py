@@ -64,6 +64,13 @@ def test_an_answer_may_follow_all_the_lines_that_are_being_run(prompt, rows):
     assert (prompt.wait_for_end(), rows()) == (0, [3])
 
 
+def test_a_line_of_an_unfinished_statement_is_no_answer(prompt, rows):
+    with prompt.busy(then="DELETE FROM t;\nSELECT 1 AS\n"):
+        prompt.type("y\n")
+    prompt.wait_for(lambda: prompt.lines[-1].endswith("[y/N]"), "the question")
+    assert rows() == [1, 2]
+
+
 @both_terminals
 def test_other_lines_wait_behind_a_question(prompt, rows):
     with prompt.busy():
@@ -138,7 +145,8 @@ def test_a_program_may_switch_the_editing_of_lines_off_to_send_long_ones(prompt,
 
 def test_ctrl_c_stops_a_long_paste_wherever_it_comes(prompt, rows):
     prompt.type("".join(f"INSERT INTO t VALUES ({number});\r" for number in range(3, 1000)))
-    prompt.read_until("(9)")
+    for _ in range(5):
+        prompt.read_until("INSERT")
     prompt.type(CTRL_C)
     prompt.expect("statements after it were not run")
     assert len(rows()) < 900
@@ -191,7 +199,7 @@ def shows(screen: Screen, text: str) -> None:
 
 def test_a_question_on_the_command_line_takes_only_its_answer(bash, cluster):
     transfer = shlex.join(command("-s", cluster.addresses[0], "transfer"))
-    bash.type(f"{transfer}\ntouch y\ny\n")
+    bash.type(f"{transfer}\ntouch y;\nn\n")
     bash.wait_for(lambda: bash.lines[-1].endswith("[y/N]"), "the question")
     bash.type("n\n")
     shows(bash, "dropped 2 lines")
