@@ -53,7 +53,7 @@ class Runner:
         elif len(items) > 1 or ended(text) or not (word and sql.startswith(word)):
             self.run(text)
         elif is_of_mysql(sql):  # as SQL, a read-only session would refuse DESCRIBE
-            self._work(items, lambda: interpreter.run_instead(sql, from_mysql(interpreter, sql)))
+            self._work(items, lambda: interpreter.run_phrase(sql, from_mysql(interpreter, sql)))
         else:  # it cannot be SQL, and need not be sent to find out
             interpreter.recent.add_unsent(sql)
             self._console.error(unknown_at_prompt(word, interpreter.commands))

@@ -338,7 +338,7 @@ class Interpreter:
         """Run the item as a command of another shell, or else report its error. Returns whether to go on."""
         if lines := self._translate_foreign(item, error):
             self.recent.forget(item.text)
-            return self.run_instead(item.text, lines)
+            return self.run_phrase(item.text, lines)
         if self._one_transaction is not None and self._one_transaction.failed_at is not None:
             place = self._one_transaction.failed_at  # an earlier statement, which was run again
         return self._fail_or_hold(self._with_lost_reads(error), place, behind)
@@ -398,6 +398,15 @@ class Interpreter:
             if (latest := self.recent.latest) and latest is not before:
                 latest.values = params
 
+    def run_phrase(self, sql: str, translation: str) -> bool:
+        """Run a statement of another shell. It becomes the last statement, even if a command does its work."""
+        before, failures = self.recent.latest, self.failures.count
+        try:
+            return self._run_instead(translation)
+        finally:
+            if self.recent.latest is before:
+                self.recent.add_unsent(sql, Outcome.APPLIED if self.failures.count == failures else Outcome.NOT_APPLIED)
+
     def guard(self, statement: Statement, is_typed: bool) -> bool:
         """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""
         if not self.is_guarded:
@@ -419,15 +428,12 @@ class Interpreter:
 
         return from_mysql(self, item.text)
 
-    def run_instead(self, sql: str, lines: str) -> bool:
-        """Run the translation of another shell's statement, and count it as one item."""
+    def _run_instead(self, lines: str) -> bool:
+        """Run the translation of another shell's command, and count it as one item."""
         number, place = self.position.number, self.position.place
-        before, failures = self.recent.latest, self.failures.count
         try:
             return self.run(lines)
         finally:
-            if self.recent.latest is before:  # it is the last statement, although a command has done its work
-                self.recent.add_unsent(sql, Outcome.APPLIED if self.failures.count == failures else Outcome.NOT_APPLIED)
             self.position.number, self.position.place = number, place
 
     # Failures.
