@@ -99,10 +99,13 @@ class State:
         if not connection.is_valid():
             self.lose(NotSent("the connection was closed", node=connection.address))
         elif monotonic() - connection.last_used >= _IDLE:
+            connection.is_checking = True
             try:
                 self._check_after_pause(connection)
             except DatabaseError as error:
                 self.drop_if_closed(error)  # otherwise the node is there, and refuses only the question
+            finally:
+                connection.is_checking = False
 
     def _check_after_pause(self, connection: Connection) -> None:
         """The members are asked for first, because a node still knows them if it leads no longer."""
