@@ -31,6 +31,11 @@ def parameter_names(sql: str) -> Sequence[str]:
     return _cached_names(sql) if len(sql) < _CACHED else _names(sql)
 
 
+def numbered_names(sql: str) -> list[str]:
+    """The parameters of a statement, with numbers for those without a name."""
+    return [f"?{number}" if name == "?" else name for number, name in enumerate(parameter_names(sql), 1)]
+
+
 def _may_have_parameters(sql: str) -> bool:
     """A quick test, because most of those signs are inside of values."""
     code = "".join(sql.split("'")[::2])  # without text literals, if nothing else can contain a quote

@@ -59,6 +59,18 @@ def run_copy(shell: Shell, arguments: str) -> None:
             _copy_from(shell, copy["source"], _path(copy["file"]))
 
 
+def parts_of(arguments: str) -> tuple[str, bool, str]:
+    """The table or query, whether the rows are written rather than read, and the file; "" for a standard stream.
+
+    Raises InterfaceError.
+    """
+    copy = re.fullmatch(_ARGUMENTS, arguments.rstrip("; "))
+    if copy is None:
+        raise InterfaceError(r"\copy has other arguments")
+    file = "" if copy["file"].lower() in _STREAMS else _path(copy["file"])
+    return copy["source"], copy["direction"].lower() == "to", file
+
+
 def _path(word: str) -> str:
     return path_of(unquoted(word) if word.startswith("'") else word)
 

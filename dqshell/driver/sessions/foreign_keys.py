@@ -119,6 +119,13 @@ class ForeignKeys:
             self._defer_again(connection, statement, is_open)
         return notice
 
+    def skipped(self, statement: Statement) -> None:
+        """A script is resumed after this CREATE or INSERT, which another process has run. It may begin a rebuild."""
+        if statement.verb == "CREATE":
+            self._note_creation(statement)
+        else:
+            self._note_copy(statement)
+
     def _defer_again(self, connection: Connection, statement: Statement, is_open: bool) -> None:
         """Repeat PRAGMA defer_foreign_keys where it was meant to act, because our own queries in between end it."""
         only_begins = not is_open and statement.control in (BEGIN, SAVEPOINT)

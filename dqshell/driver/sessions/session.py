@@ -104,7 +104,7 @@ class Session:
         # A read-only session must not create a database, whatever `create` says.
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
-        self.counters, self.declared = state.counters, state.declared
+        self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
         self.retry_rule, self.load = state.retry_rule, state.load
         self._process = getpid()
         self._run: Run | None = None  # the latest

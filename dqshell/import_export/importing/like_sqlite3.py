@@ -28,11 +28,15 @@ from .source import ImportSource
 from .table import TargetTable, check_number, column_names, create_table
 
 
-def _separators_of_mode(settings: Settings) -> Separators:
-    """Return the separators of the output mode, which `.import` uses by default. Raises InterfaceError."""
-    # The mode csv writes CR LF, but most files end their rows with a newline alone.
+def end_rows_with_newline(settings: Settings) -> None:
+    """The mode csv writes CR LF, but most files end their rows with a newline alone. The change lasts."""
     if settings.mode == "csv" and settings.row_separator == "\r\n":
         settings.row_separator = "\n"
+
+
+def _separators_of_mode(settings: Settings) -> Separators:
+    """Return the separators of the output mode, which `.import` uses by default. Raises InterfaceError."""
+    end_rows_with_newline(settings)
     for separator, kind in ((settings.separator, "column"), (settings.row_separator, "row")):
         if len(separator) != 1 or not separator.isascii():
             raise InterfaceError(f"the {kind} separator must be one character for .import, and is {separator!r}")
