@@ -12,8 +12,9 @@ from math import isinf
 from ..driver import Session, Value
 from ..errors import InterfaceError, NoValue, ProgrammingError
 from ..render.values import real_text
+from ..sqltext.expressions import is_subquery
 from ..sqltext.masking import VALUE_COLUMN
-from ..sqltext.parameters import parameter_names
+from ..sqltext.parameters import numbered_names, parameter_names
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
@@ -27,6 +28,7 @@ _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
 _TEXT = re.compile(CLOSED_STRING)
 _SIGNS = ":@$?"
 _SHOWN = 3  # names in a message
+_AS_TEXT = "If the value is meant as a text, write it as \"'TEXT'\"."
 
 
 class Parameters:
@@ -48,17 +50,36 @@ class Parameters:
             self._values[name] = argument(text)
 
     def set(self, name: str, text: str, session: Session) -> None:
-        """Set a value from `.parameter set`: an SQL expression, which the server evaluates, or otherwise plain text."""
+        """Set a value from `.parameter set`: an SQL expression, which the server evaluates, or otherwise plain text.
+
+        Raises Error if the text is clearly meant as an expression, and has no value. As a text, it would compare as
+        greater than any number.
+        """
         known, value = literal(text)
         if not known:
-            try:
-                # The newline ends a comment, which would swallow the parenthesis.
-                rows = session.run(f"SELECT ({text}\n) AS {VALUE_COLUMN}").fetchall()
-                value = rows[0][0] if rows else None
-            except ProgrammingError:
-                value = text
+            value = self._evaluate(name, text, session)
         self.unset(name)
         self._values[name] = value
+
+    def _evaluate(self, name: str, text: str, session: Session) -> Value:
+        names = numbered_names(text)
+        missing = [used for used in names if used and not self._key_of(used)]
+        if missing and _is_plain_word(text, name):
+            return text
+        # The newline ends a comment, which would swallow the parenthesis.
+        sql = f"SELECT ({text}\n) AS {VALUE_COLUMN}"
+        try:
+            rows = session.run(sql, [self._values.get(self._key_of(used)) for used in names]).fetchall()
+        except ProgrammingError as error:
+            is_valid_sql = not ("syntax error" in error.reason or "unrecognized token" in error.reason)
+            if is_subquery(text) or (is_valid_sql and any(map(self._key_of, names))):
+                raise error.amended(context=f"{name} was not set", statement=None, advice=_AS_TEXT) from None
+            return text
+        if missing:
+            message = f"{name} was not set: {listed(missing, _SHOWN)} {plural(len(missing), 'has', 'have')} no value"
+            raise NoValue(message, advice=_AS_TEXT)
+        self._used.update(map(self._key_of, names))
+        return rows[0][0] if rows else None
 
     def unset(self, name: str) -> None:
         self._values.pop(name, None)
@@ -75,7 +96,7 @@ class Parameters:
 
     def of(self, sql: str) -> Sequence[Value]:
         """The values for a statement. Raises NoValue if one is missing. Only statements about rows need any."""
-        numbered = _numbered_names(sql)
+        numbered = numbered_names(sql)
         keys = {name: self._key_of(name) for name in numbered if name}  # a number may have no parameter
         self._used.update(keys.values())
         if not all(keys.values()) and _is_about_rows(sql):
@@ -92,7 +113,7 @@ class Parameters:
         A dot-command may set more values, so what follows it is not checked.
         """
         statements = list(_statements(texts))
-        self._used.update(key for sql in statements for name in _numbered_names(sql) for key in (name, name[1:]))
+        self._used.update(key for sql in statements for name in numbered_names(sql) for key in (name, name[1:]))
         for sql in statements:
             self.of(sql)
 
@@ -106,6 +127,12 @@ class Parameters:
             first = first.lstrip(_SIGNS)
         option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
         return NoValue(message, statement=sql, advice=f"Use {option}, or .parameter set.")
+
+
+def _is_plain_word(text: str, name: str) -> bool:
+    """Whether a value that looks like one unknown parameter is rather a text, such as @ada, $5 or #1st. It is not if it
+    has a colon as its sign, or the sign of the parameter `name` that is being set."""
+    return len(text.split()) == 1 and list(parameter_names(text)) == [text] and text[0] not in (":", name[:1])
 
 
 def _is_about_rows(sql: str) -> bool:
@@ -132,11 +159,6 @@ def _statements(texts: Iterable[str]) -> Iterator[str]:
             if isinstance(item, DotCommand):
                 return
             yield item.text
-
-
-def _numbered_names(sql: str) -> list[str]:
-    """The parameters of a statement, with numbers for those without a name."""
-    return [f"?{number}" if name == "?" else name for number, name in enumerate(parameter_names(sql), 1)]
 
 
 def _with_sign(name: str) -> str:

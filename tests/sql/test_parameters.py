@@ -161,3 +161,28 @@ def test_a_script_ends_where_a_value_is_missing(shell: Shell) -> None:
 def test_a_table_is_not_created_from_a_missing_value(sql: str) -> None:
     with pytest.raises(NoValue):
         Parameters().of(sql)
+
+
+@pytest.mark.parametrize(
+    ("value", "stored"),
+    [
+        (":first + 1", "2"),
+        (":first", "1"),
+        ("(SELECT :first + ?2 + @first)", "7"),
+        ("':first'", "':first'"),
+        ("Dear :first", "'Dear :first'"),
+        ("@ada", "'@ada'"),
+        ("ada@first.org", "'ada@first.org'"),
+        ("12:30", "'12:30'"),
+    ],
+)
+def test_a_value_may_use_other_parameters(shell: Shell, value: str, stored: str) -> None:
+    shell.interpreter.parameters.give("first", "1")
+    shell.interpreter.parameters.give("2", "5")
+    assert shell.run(f'.parameter set :limit "{value}"\nSELECT quote(:limit);\n') == f"{stored}\n", shell.errors
+
+
+@pytest.mark.parametrize("value", [":frist + 1", ":frist", ":first + frist", "(SELECT max(id) FROM missing)"])
+def test_an_expression_without_a_value_is_not_stored_as_a_text(shell: Shell, value: str) -> None:
+    assert shell.run(f'.parameter set :first 1\n.parameter set :limit "{value}"\nSELECT :limit;\n') == ""
+    assert ":limit was not set" in shell.errors

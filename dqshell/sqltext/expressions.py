@@ -1,0 +1,50 @@
+"""Tell from the text of an expression what its value depends on."""
+
+from __future__ import annotations
+
+import re
+
+from .counters import COUNTERS
+from .target import tables_read
+from .tokens import called_functions, tokens
+
+_CHANGING_FUNCTIONS = frozenset(("random", "randomblob", "sqlite_version", "sqlite_source_id", *COUNTERS))
+_TIME_FUNCTIONS = frozenset(("date", "datetime", "julianday", "strftime", "time", "timediff", "unixepoch"))
+_TIME_KEYWORDS = frozenset(("CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"))
+_FIXED_TIME = re.compile(r"'\d{4}-\d\d-\d\d.*|'\d\d:\d\d.*|\d+(\.\d+)?")
+
+
+def is_constant(expression: str) -> bool:
+    """Whether it has the same value at any time and on any connection, if its parameters have.
+
+    A text that is not SQL counts as constant, unless it looks like a query.
+    """
+    words = list(tokens(expression))
+    functions = called_functions(words)
+    if _reads_table(words) or functions & _CHANGING_FUNCTIONS or _TIME_KEYWORDS.intersection(words):
+        return False
+    if functions & _TIME_FUNCTIONS:  # without a time among their arguments, they take the present one
+        return all(_has_fixed_time(words, place) for place, word in enumerate(words) if word.lower() in _TIME_FUNCTIONS)
+    return True
+
+
+def is_subquery(expression: str) -> bool:
+    """Whether it has a SELECT in parentheses, which no plain text has by chance."""
+    words = list(tokens(expression))
+    return any(words[place : place + 2] == ["(", "SELECT"] for place in range(len(words)))
+
+
+def _reads_table(words: list[str]) -> bool:
+    if not any(tables_read(words)):
+        return False
+    is_prose = all(word.isalpha() for word in words)  # such as: made in Italy
+    return "SELECT" in words or not is_prose
+
+
+def _has_fixed_time(words: list[str], place: int) -> bool:
+    """Whether the function at this place gets its time from a literal."""
+    function = words[place]
+    if function == "TIMEDIFF":
+        return False
+    time = place + (4 if function == "STRFTIME" else 2)  # behind the parenthesis, and the format
+    return any(_FIXED_TIME.fullmatch(word) for word in words[time : time + 1])
