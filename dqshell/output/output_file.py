@@ -45,6 +45,7 @@ class OutputFile:
         self.lasts = lasts  # for how many more commands it is used; None for no limit
         self.settings = settings  # how results look in it, if not as on the console
         self.is_pressed: Callable[[], bool] = bool  # see Writer
+        self.written = 0  # characters
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into
         self._failure: OSError | None = None  # of a write, until `flush` reports it
@@ -76,6 +77,7 @@ class OutputFile:
 
     def write(self, text: str) -> None:
         """Write a text. Raises OSError if that fails; `flush` turns it into one of our errors."""
+        self.written += len(text)
         try:
             self._file.write(text)
         except OSError as error:

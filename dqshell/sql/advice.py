@@ -99,14 +99,14 @@ def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     return ""
 
 
-def for_a_script(error: Error, following: int, is_command: bool) -> Error:
+def for_a_script(error: Error, how_to_go_on: str) -> Error:
     """Return the error with advice that a script's owner can follow.
 
-    `following` is the number of the next item. `is_command` means that the error already says how to finish its
-    dot-command.
+    `how_to_go_on` is added to it, and may be empty.
     """
-    if error.stays and is_command:
-        return error.amended(advice=f"{error.advice} Then run the rest with --resume-from {following}.".lstrip())
     if error.asks_for_rollback:  # which only a user at the prompt can type
-        return error.amended(advice=RUN_AGAIN)
+        error = error.amended(advice=RUN_AGAIN)
+    if how_to_go_on:
+        # On a line of its own, because the advice may end with a command.
+        error = error.amended(advice=f"{error.advice}\n  {how_to_go_on}".lstrip())
     return error

@@ -3,16 +3,38 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
 
 from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Effect, Error, ExitCode, Interrupted, Outcome, Partial, reason_of
 from ..output.console import Console
 from ..output.report import Place
 from ..system.environment import OutputFailed
+from ..system.interrupts import forget, note
 from .executor import Executor
+
+if TYPE_CHECKING:
+    from ..output.output_file import OutputFile
 
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
+
+BY_HAND = "To finish it, put the statements that are left into a script of their own, with the values that they need."
+
+
+class Obstacles(Protocol):
+    """Knows where the input can be resumed exactly; see commands/sql/resuming.py."""
+
+    @property
+    def is_in_file(self) -> bool: ...
+
+    def obstacle(self, first: int, is_done: bool = True) -> str: ...
+
+    def caveat(self, first: int) -> str: ...
+
+    def went_on(self) -> None: ...
+
+    def failed(self) -> None: ...
 
 
 class Position:
@@ -23,6 +45,8 @@ class Position:
     began           that of the item which began the open or lost transaction; without one, that of the current item
     place           of the current item, until an error has named it
     if_interrupted  makes the error for an interrupt, if the current item is a dot-command that knows how far it is
+    is_done         the current item has ended without an error
+    outputs         the files and commands that were opened for results since the last place to resume at
     """
 
     def __init__(self, first: int) -> None:
@@ -31,6 +55,8 @@ class Position:
         self.began = 0
         self.place: Place | None = None
         self.if_interrupted: Callable[[], Interrupted] | None = None
+        self.is_done = False
+        self.outputs: list[OutputFile] = []
 
     @property
     def following(self) -> int:
@@ -47,7 +73,9 @@ class Failures:
     has_stopped  the last one has ended a script before its end
     """
 
-    def __init__(self, executor: Executor, console: Console, position: Position, in_script: bool) -> None:
+    def __init__(
+        self, executor: Executor, console: Console, position: Position, resuming: Obstacles, in_script: bool
+    ) -> None:
         self.exit_code = ExitCode.OK
         self.count = 0
         self.interrupted = False
@@ -55,25 +83,52 @@ class Failures:
         self._executor = executor
         self._console = console
         self._position = position
+        self._resuming = resuming
         self._in_script = in_script
+        self._has_said_that_it_goes_on = False
 
     def add(self, error: Error, place: Place | None, script: str) -> bool:
         """Report an error with advice. Returns whether to go on. `script`: its beginning, or "" if the user types."""
         from .advice import for_a_script, with_advice
 
         error = with_advice(error, self._executor.session, self._console, script)
-        if self._in_script:
-            self._executor.session.load.stopped_by(error)
-            is_command = self._position.if_interrupted is not None
-            is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
-            # A dot-command that is partly done must be finished first. Its error says how.
-            if place is not None and is_resumable and not (is_command and error.stays):
-                place = place._replace(resume=self._resume_at(error, place))
-            error = for_a_script(error, self._position.following, is_command)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:
             self.interrupted = True
-        return self.report(error, place, goes_on=self._executor.options.keeps_going and not is_interrupt)
+        goes_on = self._executor.options.keeps_going and not is_interrupt
+        if self._in_script:
+            self._executor.session.load.stopped_by(error)
+            self._resuming.failed()
+            place, how_to_go_on = self._how_to_go_on(error, place, goes_on and not self._is_about_to_stop())
+            error = for_a_script(error, how_to_go_on)
+        return self.report(error, place, goes_on)
+
+    def _is_about_to_stop(self) -> bool:
+        """Whether an interrupt is waiting, which ends the input before its next item."""
+        if forget():
+            note()
+            return True
+        return self._console.environment.is_ending
+
+    def _how_to_go_on(self, error: Error, place: Place | None, goes_on: bool) -> tuple[Place | None, str]:
+        """As `_with_way_on`, for any error of a script."""
+        position = self._position
+        is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
+        if goes_on:
+            if is_resumable:
+                self._resuming.went_on()
+            if self._has_said_that_it_goes_on or not (is_resumable and self._is_of_script(place)):
+                return place, ""
+            self._has_said_that_it_goes_on = True
+            return place, "The input goes on after errors, so it cannot be resumed here: the rest would run twice."
+        if error.stays and position.if_interrupted is not None:
+            # A dot-command that is partly done must be finished first. Its error says how.
+            if obstacle := self._resuming.obstacle(position.following):
+                return place, f"The input cannot be resumed behind it: {obstacle}."
+            return place, f"Then run the rest with --resume-from {position.following}."
+        if place is None or not is_resumable:
+            return place, ""
+        return self._with_way_on(error, place, position.is_done)
 
     def report(self, error: Error, place: Place | None = None, goes_on: bool = False) -> bool:
         """Report an error as it is. Returns `goes_on`."""
@@ -89,22 +144,33 @@ class Failures:
         """Let the failures so far not decide the exit code."""
         self.exit_code = ExitCode.OK
 
-    def _resume_at(self, error: Error, place: Place) -> int:
-        """The number for --resume-from, or 0 if another run could not go on where this one has stopped."""
-        executor, position = self._executor, self._position
-        if place.file is None or executor.one_transaction is not None or not executor.session.temporary.are_none:
-            return 0
-        if error.outcome is Outcome.APPLIED:
-            return position.following
-        if error.stays:  # a part of this item would be applied twice
-            return 0
-        if position.began == position.number and executor.session.counters.are_needed_by(error.statement or ""):
-            return 0  # a new process would refuse the very statement at which it resumes
-        first = max(position.began, position.first)
-        # To resume at 1 is simply to run the input again. After an unknown outcome, the hint offers a choice.
-        if first > 1 or error.exit_code is ExitCode.UNKNOWN:
-            return first
-        return 0
+    def _is_of_script(self, place: Place | None) -> bool:
+        """Whether the item is not merely SQL from the command line."""
+        return place is not None and (place.file is not None or self._resuming.is_in_file)
+
+    def _with_way_on(self, error: Error, place: Place, is_done: bool) -> tuple[Place, str]:
+        """Return the place with the number for --resume-from if that is exact, and what else is to be said about it.
+
+        `is_done`: the item had ended before the error came.
+        """
+        position = self._position
+        if not self._is_of_script(place) or self._executor.one_transaction is not None:
+            return place, ""
+        is_behind = error.outcome is Outcome.APPLIED or (is_done and not self._executor.session.transaction.in_progress)
+        if error.stays and not is_behind:  # a part of this item would be applied twice
+            return place, ""
+        first = position.following if is_behind else max(position.began, position.first)
+        obstacle = self._resuming.obstacle(first, is_done)
+        if error.outcome is Outcome.UNKNOWN:
+            if_applied = self._resuming.obstacle(place.number + 1, is_done)
+            if obstacle or if_applied:
+                applied = _way_on(place.number + 1, if_applied)
+                return place, f"If it was applied, {applied} If it was not, {_way_on(first, obstacle)}"
+        elif obstacle:
+            return place, f"The input cannot be resumed: {obstacle}. {BY_HAND}"
+        elif first == 1:  # that is simply to run the input again
+            return place, ""
+        return place._replace(resume=first), self._resuming.caveat(first)
 
     def output_failed(self, failure: OutputFailed, *, in_statement: bool = False, at_end: bool = False) -> bool:
         """Stop the input because its results cannot be written, and say how far it has come. Returns False.
@@ -125,10 +191,14 @@ class Failures:
         # Of a dot-command, nothing tells how much it has done.
         is_known = in_statement or ran is not None
         is_finished = at_end and error.outcome is Outcome.APPLIED
+        how_to_go_on = ""
+        self._resuming.failed()
         if place is not None and is_known and not is_finished:
-            place = place._replace(resume=self._resume_at(error, place))
+            place, how_to_go_on = self._with_way_on(error, place, is_done=False)
         if done := self._done_before():
             error = error.amended(partial=done, advice="Their results may be missing in the output, too.")
+        if how_to_go_on:
+            error = error.amended(advice=f"{error.advice} {how_to_go_on}".lstrip())
         return self.report(error, place)
 
     def _done_before(self) -> Partial | None:
@@ -140,3 +210,9 @@ class Failures:
         if self.count:
             done += ", except what has failed"
         return Partial(done)
+
+
+def _way_on(first: int, obstacle: str) -> str:
+    if obstacle:
+        return f"the input cannot be resumed: {obstacle}."
+    return f"run the same input with --resume-from {first}."

@@ -17,6 +17,11 @@ from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
 Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
 
 _MOST = 16 << 20  # characters of SQL that are kept for a second attempt
+# Settings of the connection that change what a statement does, and take effect inside a transaction.
+_PRAGMAS_WITH_RULES = frozenset(
+    "case_sensitive_like ignore_check_constraints legacy_alter_table query_only recursive_triggers "
+    "reverse_unordered_selects trusted_schema writable_schema".split()
+)
 
 
 class OneTransaction:
@@ -27,7 +32,8 @@ class OneTransaction:
     Savepoints work as usual.
 
     With commit tokens, a transaction that was lost, and certainly not applied, is run again once from the stored input.
-    That is not done after rows were shown, which may be wrong now, nor if the input is large.
+    That is not done after rows were shown, which may be wrong now, nor if the input is large, nor after a command that
+    rules it out (see commands/sql/resumable.py).
     """
 
     def __init__(self, session: Callable[[], Session], console: Console) -> None:
@@ -38,6 +44,7 @@ class OneTransaction:
         self._has_noted_skip = False
         # The input so far, for a second attempt; None if there can be none.
         self._kept: list[Run] | None = [] if session().exactly_once else None
+        self._kept_for = session()
         self._size = 0  # characters of SQL so far
         self.failed_at: Place | None = None  # of an earlier statement that failed in the second attempt
 
@@ -45,12 +52,16 @@ class OneTransaction:
     def is_committed(self) -> bool:
         return self._has_tried_commit and not self._session().transaction.in_progress
 
-    def begin(self) -> None:
-        """Begin the transaction for something that is not run by `run`."""
-        self._begin()
+    @property
+    def has_begun(self) -> bool:
+        return self._begun
+
+    def run_only_once(self) -> None:
+        """Something was done that a second attempt would not repeat exactly."""
         self._kept = None
 
-    def _begin(self) -> None:
+    def begin(self) -> None:
+        """Begin the transaction, unless it has begun."""
         if not self._begun:
             self.run(Statement("BEGIN IMMEDIATE"), ())
             self._begun = True
@@ -76,11 +87,14 @@ class OneTransaction:
             )
         # Of the PRAGMAs, only those that write to the database belong in the transaction.
         if statement.verb and (not name or (name in WRITING_PRAGMAS and not statement.reads)):
-            self._begin()
+            self.begin()
         return False
 
     def run(self, statement: Statement, params: Sequence[Value] | OneRequest, place: Place | None = None) -> Result:
         """Run a statement of the input. Raises Error."""
+        if self._kept and self._kept_for is not self._session():  # those PRAGMAs were for another database
+            self._kept.clear()
+        self._kept_for = self._session()
         attempts = Attempts(self._session().retry_rule)
         try:
             result = self._session().run(statement, params)
@@ -88,7 +102,9 @@ class OneTransaction:
             self._run_again(error, attempts)
             return self._session().run(statement, params)
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
-        if statement.yields_rows or self._size > _MOST:
+        # A new connection gets the settings of the old one at once, so they would also apply to earlier statements.
+        changes_rules = self._begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
+        if statement.yields_rows or changes_rules or self._size > _MOST:
             self._kept = None
         if self._kept is not None:
             self._kept.append((statement, params, place))

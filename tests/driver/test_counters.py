@@ -265,7 +265,7 @@ SCRIPT = f"{INSERT};\nSELECT 'between';\nINSERT INTO t VALUES (NULL, last_insert
 
 def test_a_script_that_is_resumed_lacks_the_values_of_what_it_skips(session: Session) -> None:
     code, shown, errors = run_script(session, SCRIPT, first=2)
-    assert (code, shown, errors) == (ExitCode.REFUSED, "between\n", Facts("line 3", "skipped", "not applied"))
+    assert (code, shown, errors) == (ExitCode.REFUSED, "", Facts("last_insert_rowid()", "skipped", "Nothing was run"))
     assert run_script(session, f"SELECT 1;\n{SCRIPT}", first=2)[0] == ExitCode.OK
     assert session.run("SELECT * FROM t").fetchall() == [(41, "a"), (42, 41)]
 
@@ -278,7 +278,7 @@ def test_no_hint_resumes_a_script_at_a_statement_that_needs_a_value(
     cut_off(monkeypatch, "last_insert_rowid", error, is_applied=False)
     code, _, errors = run_script(session, script)
     assert code in (ExitCode.UNKNOWN, ExitCode.NOT_APPLIED)
-    assert ("--resume-from" in errors) == has_hint
+    assert (f"--resume-from {2 if has_hint else 3}" in errors) == has_hint
 
 
 def test_reconnect_accepts_the_new_values(session: Session) -> None:

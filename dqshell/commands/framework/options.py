@@ -277,7 +277,7 @@ sql_options = together(
         "--resume-from",
         type=Kind("N", setting_types.number(1, of=int).parse),
         default=1,
-        help="begin with the Nth statement of the input",
+        help="begin with the Nth statement of the input, if the earlier ones can be skipped exactly",
     ),
     click.option("--keep-going", is_flag=True, help="go on after an error; the exit code is that of the first one"),
     busy_timeout_option,

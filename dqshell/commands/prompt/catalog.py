@@ -29,7 +29,6 @@ class ClusterCommand(DotCommandSpec):
     """
 
     offline = True  # it makes its own connections
-    sets = False
 
     def __init__(self, entry: CommandEntry, **fixed: object) -> None:
         self._entry = entry

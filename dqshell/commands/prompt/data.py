@@ -163,7 +163,7 @@ def _restore(shell: Shell, file: str, database: str | None = None, **options: bo
     run_at_prompt(restore, shell, file, _chosen_database(shell, database), **options)
 
 
-@_data("output [FILE...]", options=["--bom"], offline=True, sets=True)
+@_data("output [FILE...]", options=["--bom"], offline=True)
 def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send results to a file, or to stdout again.
 
@@ -175,10 +175,10 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
       .output |sort -u
       .output
     """
-    _send_results(shell, words, bom, None)
+    _redirect(shell, words, bom, None)
 
 
-@_data("once FILE...", options=["--bom"], offline=True, sets=True)
+@_data("once FILE...", options=["--bom"], offline=True)
 def _once(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send the next result to a file.
 
@@ -188,28 +188,39 @@ def _once(shell: Shell, *words: str, bom: bool = False) -> None:
       .once people.csv
       .once |wc -l
     """
-    _send_results(shell, words, bom, _ONE_RESULT)
+    _redirect(shell, words, bom, _ONE_RESULT)
 
 
-def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
+def _redirect(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
     """Send results to the file or command in `words`, for `lasts` items of the input or from now on."""
+    path = destination(words)
+    send_results(shell, path, lasts)
+    if bom and path:
+        shell.console.write(_BYTE_ORDER_MARK)
+
+
+def destination(words: Sequence[str]) -> str:
+    """The file or |COMMAND that the words of .output name; "" for stdout. Raises InterfaceError."""
     path = " ".join(words)
     if len(words) > 1 and not path.startswith("|"):
         raise InterfaceError(f"unexpected {words[1]!r} after {words[0]}")
     if path == "stderr":
         raise InterfaceError("results cannot go to stderr, which is for messages")
+    return "" if path in ("-", "stdout", "off") else path
+
+
+def send_results(
+    shell: Shell, path: str, lasts: int | None = None, adds: bool = False, settings: Settings | None = None
+) -> None:
+    """Close the present output, and open this one, or stdout for "". For the arguments, see OutputFile."""
     shell.console.send_to(None)
-    if path in ("", "-", "stdout", "off"):
-        return
-    # When a script is resumed, the file already has the results of skipped items. `.once` is about the next item.
-    further = 0 if lasts is None else 1
-    adds = shell.was_run(further)
-    shell.console.send_to(OutputFile(path, lasts, adds))
-    if bom and not adds:
-        shell.console.write(_BYTE_ORDER_MARK)
+    if path:
+        output = OutputFile(path, lasts, adds, settings)
+        shell.position.outputs.append(output)
+        shell.console.send_to(output)
 
 
-@_data("excel [FILE]", offline=True, sets=True)
+@_data("excel [FILE]", offline=True)
 def _excel(shell: Shell, path: str = "") -> None:
     """Write the next result for a spreadsheet.
 
@@ -228,29 +239,28 @@ def _excel(shell: Shell, path: str = "") -> None:
         descriptor, path = mkstemp(".xlsx", "dqshell-")
         os.close(descriptor)
         shell.console.notice(f"the next result goes to {path}")
-    shell.console.send_to(None)
     settings = Settings("csv")
     settings.headers = settings.formulas_as_text = settings.big_integers_as_text = settings.lossless = True
     if path.lower().endswith(".xlsx"):
         settings.mode = "xlsx"
-    shell.console.send_to(OutputFile(path, _ONE_RESULT, settings=settings))
+    send_results(shell, path, _ONE_RESULT, settings=settings)
     if settings.mode == "csv":
         shell.console.write(_BYTE_ORDER_MARK)
 
 
-@_output("echo on|off", offline=True, sets=True)
+@_output("echo on|off", offline=True)
 def _echo(shell: Shell, flag: str) -> None:
     """Print each statement and command before it runs."""
     shell.options.echo = on_off(flag)
 
 
-@_output("timer on|off", offline=True, sets=True)
+@_output("timer on|off", offline=True)
 def _timer(shell: Shell, flag: str) -> None:
     """Show how long each statement took."""
     shell.options.timer = on_off(flag)
 
 
-@_output("eqp on|off", offline=True, sets=True)
+@_output("eqp on|off", offline=True)
 def _eqp(shell: Shell, flag: str) -> None:
     """Show the query plan before each statement.
 
@@ -259,7 +269,7 @@ def _eqp(shell: Shell, flag: str) -> None:
     shell.options.plans = on_off(flag)
 
 
-@_output("changes on|off", offline=True, sets=True)
+@_output("changes on|off", offline=True)
 def _changes(shell: Shell, flag: str) -> None:
     """Show how many rows each statement changed."""
     options = shell.options
@@ -274,7 +284,7 @@ def _changes(shell: Shell, flag: str) -> None:
     options.count(int(changed), int(total))  # type: ignore[arg-type]
 
 
-@_output("log FILE|off", offline=True, sets=True)
+@_output("log FILE|off", offline=True)
 def _log(shell: Shell, file: str) -> None:
     """Append notices, warnings and errors to FILE."""
     if file in ("-", "stdout"):

@@ -8,7 +8,7 @@ from ...errors import InterfaceError
 from ..framework.dot_command import Shell, dot_command, on_off
 from ..framework.options import OF_MODES
 
-_output = partial(dot_command, "Output", offline=True, sets=True)
+_output = partial(dot_command, "Output", offline=True)
 
 
 @_output("mode [MODE] [TABLE]", options=OF_MODES)

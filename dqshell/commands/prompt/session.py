@@ -74,7 +74,7 @@ def _last(shell: Shell, number: str = "10") -> None:
     show_recent(shell.console, shell.recent.last(int(number), shell.session.transaction))
 
 
-@_command("use DATABASE", sets=True)
+@_command("use DATABASE")
 def _use(shell: Shell, database: str) -> None:
     """Switch to another database.
 
@@ -101,7 +101,7 @@ def _query_models(shell: Shell, sql: str) -> None:
     run_at_prompt(models, shell, query=sql)
 
 
-@_command("connect [CLUSTER] [DATABASE]", sets=True)
+@_command("connect [CLUSTER] [DATABASE]")
 def _connect(shell: Shell, cluster: str | None = None, database: str | None = None) -> None:
     """Connect now, or switch to another cluster.
 
@@ -122,7 +122,7 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
     shell.session.connect()
 
 
-@_command("timeout MS", offline=True, sets=True)
+@_command("timeout MS", offline=True)
 def _timeout(shell: Shell, milliseconds: str) -> None:
     """Set how long to wait for another writer.
 
@@ -146,7 +146,7 @@ def _reconnect(shell: Shell) -> None:
     shell.session.counters.forget()
 
 
-@_command("set [SETTING] [VALUE]", offline=True, sets=True)
+@_command("set [SETTING] [VALUE]", offline=True)
 def _set(shell: Shell, name: str | None = None, value: str | None = None) -> None:
     """Show the settings, or change one.
 

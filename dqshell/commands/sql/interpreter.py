@@ -25,16 +25,18 @@ from ...output.console import Console, SeenEnough
 from ...output.report import Place
 from ...sql.executor import Executor, check_reads
 from ...sql.failures import Failures, Position
-from ...sql.script import DotCommand, Item, Script
+from ...sql.resuming.upcoming import Source
+from ...sql.script import DotCommand, Item
 from ...sql.script_file import has_ended, open_script, readable
 from ...sqltext.splitter import IncompleteStatement, UnreadableScript
-from ...sqltext.statement import COMMIT, Statement, is_setting
+from ...sqltext.statement import COMMIT, Statement
 from ...system.environment import OutputFailed
 from ...system.interrupts import forget
 from ...system.shell_command import GIVEN
 from ...wording import counted, plural
 from ..framework.call import Quit
 from .kubernetes import Guard, Page, labels
+from .resuming import Resuming
 
 if TYPE_CHECKING:
     from ...output.progress import ProgressLine
@@ -56,7 +58,7 @@ class Interpreter:
     chosen           the settings of the session's cluster, which dot-commands follow, too
     keep_going       go on after an error
     one_transaction  run all statements in one transaction
-    first            skip the items before this number, which were run earlier, except those that only set something
+    first            skip the items before this number, which were run earlier; see resuming.py
     in_script        nobody reads an answer before the next statement
     """
 
@@ -82,7 +84,8 @@ class Interpreter:
         self._one_transaction = self._executor.one_transaction
         self._in_script = in_script
         self.position = Position(first)
-        self.failures = Failures(self._executor, console, self.position, in_script)
+        self.resuming = Resuming(self, is_on=in_script or first > 1, skips_transactions=one_transaction)
+        self.failures = Failures(self._executor, console, self.position, self.resuming, in_script)
         self.left_with: int | None = None  # the exit code that the user has chosen
         self._commands = commands
         self.is_guarded = True  # whether to warn of statements that would break a running Kubernetes
@@ -129,10 +132,6 @@ class Interpreter:
     def has_read_text(self) -> bool:
         """Whether there was any input, if only a comment."""
         return bool(self._beginning.strip())
-
-    def was_run(self, further: int = 0) -> bool:
-        """Whether to skip this item, or the one `further` items later."""
-        return self.position.number + further < self.position.first
 
     def use(self, session: Session) -> None:
         """Continue with another session, and close the present one."""
@@ -200,8 +199,9 @@ class Interpreter:
 
     def _run(self, pieces: Iterable[str] | Iterable[bytes], file: str | None) -> bool:
         """Run all pieces. `file` is None if line numbers have no meaning."""
+        self.resuming.enter(source := Source(pieces, file or "", None if isinstance(pieces, list) else self._input))
         try:
-            for piece, items in Script().read(pieces):
+            for piece, items in source:
                 if len(self._beginning) < _BEGINNING:
                     self._add_to_beginning(piece[:_BEGINNING])
                 if not self._run_items(items, file, len(piece)):
@@ -217,6 +217,8 @@ class Interpreter:
         except Error as error:
             self._report_failure(error, None)
             return False
+        finally:
+            self.resuming.leave()
         return True
 
     def _add_to_beginning(self, text: str | bytes) -> None:
@@ -228,7 +230,7 @@ class Interpreter:
         """Run the items in a piece of the input, whose length is `size`. Returns whether to go on."""
         index = 0
         while index < len(items):
-            batch = None if self.was_run(1) else self._executor.batch(items, index)
+            batch = None if self.position.number < self.position.first else self._executor.batch(items, index)
             behind = items[index + 1 : index + 1 + _LOOKAHEAD]
             if not self._run_item(items[index], batch, file, behind):
                 self._tell_what_is_left(len(items) - index - 1)
@@ -257,6 +259,7 @@ class Interpreter:
         goes_on = True
         try:
             goes_on = self._dispatch(item, batch, place, behind)
+            self.position.is_done = True
         except Cancelled as cancelled:
             reason = cancelled.doubt or self._interrupt_error()
             goes_on = self._fail_or_hold(reason, place, behind) and not cancelled.doubt
@@ -287,6 +290,7 @@ class Interpreter:
         position, transaction = self.position, self.session.transaction
         position.number += 1
         position.if_interrupted = self._executor.ran = None
+        position.is_done = False
         self._had_unconfirmed_reads = self.session.reads.is_open
         self.session.load.is_running = self.reads_script
         if not transaction.in_progress:
@@ -297,18 +301,21 @@ class Interpreter:
 
     def _dispatch(self, item: Item, batch: CombinedStatements | None, place: Place, behind: Sequence[Item]) -> bool:
         """Run a dot-command, a batch or a statement. Returns whether to go on. Raises Error."""
+        if not self.resuming.begin(item, place):
+            return False
+        if place.number < self.position.first:  # another run has carried it out
+            return True
         if isinstance(item, DotCommand):
             return self._run_command(item.text)
         if batch is not None:
             self._executor.run_together(batch, place)
-        elif not self.was_run() or is_setting(item.text):  # the rest of a resumed script needs its settings
-            self.execute(item.text, behind=behind)
         else:
-            self.session.counters.skipped(item.text)
+            self.execute(item.text, behind=behind)
         return True
 
     def _end_item(self, place: Place) -> bool:
         """Finish the item's output. Returns whether to go on."""
+        self.resuming.end(place)
         try:
             self.console.done()
         except Error as error:  # its result could not be written to a file
@@ -340,20 +347,11 @@ class Interpreter:
         return error
 
     def _run_command(self, text: str) -> bool:
-        if text[0] == "\\":
-            from ..prompt.psql import find_psql
+        from .resumable import find_command, prepare_transaction
 
-            command, words = find_psql(text)
-        else:
-            from ..framework.dot_command import find
-
-            command, words = find(self.commands, text)
-        # The rest of a resumed script needs its settings, and the item to resume from may be in a nested script.
-        sets_or_reads = command.sets or command.name == "read"
-        if self.was_run() and not sets_or_reads:
-            return True
-        if self._one_transaction is not None and not (command.offline or sets_or_reads):
-            self._one_transaction.begin()
+        command, words = find_command(self, text)
+        if self._one_transaction is not None:
+            prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
             self.console.line(text)
         return command.run(self, words)
@@ -391,11 +389,8 @@ class Interpreter:
 
     def _run_instead(self, lines: str) -> bool:
         """Run the translation of another shell's command, and count it as one item."""
-        number, place = self.position.number, self.position.place
-        try:
+        with self.resuming.translating():
             return self.run(lines)
-        finally:
-            self.position.number, self.position.place = number, place
 
     # Failures.
 

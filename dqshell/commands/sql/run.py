@@ -14,6 +14,7 @@ from ...driver.routing.databases import look_up
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode
 from ...output.console import Console
 from ...output.report import shortened
+from ...sql.resuming.upcoming import Nested
 from ...sql.script_file import check_script
 from ...sqltext.parameters import parameter_names
 from ...system.shell_command import GIVEN, shell_command
@@ -324,7 +325,9 @@ def _run_inputs(interpreter: Interpreter, call: Call, statements: Sequence[str])
     inputs += [(option, next(given[option])) for option in call.values.get(ORDER, ()) if option in given]
     if not inputs:
         interpreter.run_lines(call.environment.stdin)
-    for option, text in inputs:
+    scripts = [Nested(text=text) if option == "execute" else Nested(text) for option, text in inputs]
+    for done, (option, text) in enumerate(inputs, 1):
+        interpreter.resuming.later = scripts[done:]
         if option == "execute":
             goes_on = interpreter.run(text)
         elif text == "-":

@@ -14,12 +14,11 @@ Two things of our own disturb the counters on a connection that lives: commit to
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from contextlib import suppress
 from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from ...errors import Error, IntegrityError, Outcome, ProgrammingError, Refused
+from ...errors import Error, IntegrityError, Outcome, Refused
 from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
 from ...system.log import Logger
@@ -134,7 +133,7 @@ class Counters:
             self._end_doubt(may_be_applied)
         elif may_be_applied:  # under FAIL, the rows before the bad one stay
             self._count(None)
-            self._nonzero.update(_set_by(statement))
+            self._nonzero.update(set_by(statement))
         elif isinstance(error, IntegrityError):
             self._count(0)
 
@@ -159,13 +158,11 @@ class Counters:
         self._last_changes = 0
         self._uses = None
         if self._running is not None:
-            self._in_doubt = _set_by(self._running)
+            self._in_doubt = set_by(self._running)
 
-    def skipped(self, sql: str) -> None:
-        """A script is resumed after this statement, which another process has run."""
-        if len(self._lost) < len(COUNTERS):
-            with suppress(ProgrammingError):  # then it was not run there, either
-                self._lose(_set_by(Statement(sql)), _WITH_PROCESS)
+    def skipped(self, counters: Iterable[str]) -> None:
+        """A script is resumed after statements that have set these counters in another process."""
+        self._lose(counters, _WITH_PROCESS)
 
     def batch_failed(self, error: Error) -> None:
         """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
@@ -173,10 +170,6 @@ class Counters:
         # A joined INSERT adds all its rows before it checks foreign keys, where a single one may stop before its row.
         if error.code == _FOREIGN_KEY_FAILED:
             self._disturbed[LAST_INSERT_ROWID] = _BY_BATCH
-
-    def are_needed_by(self, sql: str) -> bool:
-        """Whether this SQL reads a value that a new process would not have."""
-        return any(counter in self._nonzero or counter in self._lost for counter in counters_called(sql))
 
     def _end_doubt(self, may_be_applied: bool) -> None:
         if may_be_applied:
@@ -236,7 +229,7 @@ class Counters:
         return connection.query(sql, params, reply_timeout=self._reply_timeout()).fetchall()
 
 
-def _set_by(statement: Statement) -> Collection[str]:
+def set_by(statement: Statement) -> Collection[str]:
     """The counters that a statement may set."""
     if statement.verb in _INSERTS:
         return COUNTERS

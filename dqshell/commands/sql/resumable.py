@@ -1,0 +1,344 @@
+"""List what can be skipped or repeated exactly.
+
+This one list decides where a script can be resumed, and whether `--transaction --exactly-once` may run a transaction
+again. Each entry tells the ledger what its command leaves behind. A command that has no entry allows neither.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from enum import Enum, auto
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ...errors import Error
+from ...output.output_file import kind_of
+from ...sql.resuming import shell_lines
+from ...sql.resuming.ledger import Ledger, Output
+from ...sql.resuming.upcoming import Nested
+from ...sqltext.counters import COUNTERS
+from ...sqltext.expressions import is_constant
+from ...sqltext.statement import Statement
+from ..framework.dot_command import DotCommandSpec, Shell, find, on_off
+from ..prompt import queries
+from ..prompt.psql_words import path_of
+
+if TYPE_CHECKING:
+    from ...sql.one_transaction import OneTransaction
+    from ..framework.parsing import Values
+
+
+class Treatment(Enum):
+    """What becomes of a command that another run has carried out."""
+
+    SKIP = auto()  # what it has done stays, and must not be done twice
+    REPEAT = auto()  # it sets something that follows from its text
+    RECOMPUTE = auto()  # it sets something that depends on the data or the time
+    ENTER = auto()  # it runs other items, each of which has its own treatment
+    REFUSE = auto()  # none of these is known to be exact
+
+
+class Use:
+    """One use of a command, which an entry of the list describes to the ledger.
+
+    `script` is the path of the script that it stands in. The entry sets these:
+
+    nested              the items that it runs, if there are some
+    files               the files from which these items come
+    pipe                the shell command to which it sends one result by itself, if there is one
+    runs_shell_command  it runs one of which nothing is known
+    """
+
+    def __init__(
+        self, shell: Shell, ledger: Ledger, command: DotCommandSpec, words: Sequence[str], script: str
+    ) -> None:
+        self.shell = shell
+        self.ledger = ledger
+        self.command = command
+        self.words = words
+        self.script = script
+        self.nested: Nested | None = None
+        self.files: list[str] = []
+        self.pipe = ""
+        self.runs_shell_command = False
+
+    def given(self) -> tuple[Values, Sequence[str]]:
+        """The options and the arguments. Raises InterfaceError."""
+        return self.command.given(self.words)
+
+    def run(self) -> None:
+        self.command.run(self.shell, self.words)
+
+
+def find_command(shell: Shell, text: str) -> tuple[DotCommandSpec, list[str]]:
+    """The dot-command or backslash command in a line, and its words. Raises InterfaceError."""
+    if text[0] == "\\":
+        from ..prompt.psql import find_psql
+
+        return find_psql(text)
+    return find(shell.commands, text)
+
+
+def prepare_transaction(
+    transaction: OneTransaction, shell: Shell, command: DotCommandSpec, words: Sequence[str]
+) -> None:
+    """Before a command in the transaction of --transaction: begin that if the command needs it, and rule out a second
+    attempt unless that would be exact. Such an attempt repeats only the statements."""
+    treatment = describe(Use(shell, Ledger(), command, words, shell.script))
+    if treatment is Treatment.RECOMPUTE and transaction.has_begun:
+        transaction.run_only_once()
+    elif treatment in (Treatment.SKIP, Treatment.REFUSE):
+        works_in_transaction = not command.offline and ENTRIES.get(command.name) is not _read
+        if works_in_transaction:
+            transaction.begin()
+        if works_in_transaction or treatment is Treatment.REFUSE:
+            transaction.run_only_once()
+
+
+def describe(use: Use) -> Treatment:
+    """Tell the ledger what the command does."""
+    if "echo" in use.ledger.reports:
+        use.ledger.shows()
+    entry = ENTRIES.get(use.command.name)
+    if entry is None:
+        name = use.command.name if use.command.name.startswith("\\") else f".{use.command.name}"
+        use.ledger.obstruct(f"{name} at {use.ledger.where()} can be neither skipped nor repeated")
+        return Treatment.REFUSE
+    try:
+        return entry(use)
+    except Error:  # the command meets the same mistake, and so does nothing
+        return Treatment.SKIP
+
+
+# Commands that are skipped.
+
+
+def _shows(use: Use) -> Treatment:
+    use.ledger.shows()
+    return Treatment.SKIP
+
+
+def _shows_tables(use: Use) -> Treatment:
+    use.ledger.names(" ".join(use.words))
+    return _shows(use)
+
+
+def _does_nothing(use: Use) -> Treatment:
+    return Treatment.SKIP
+
+
+def _changes(use: Use) -> Treatment:
+    """It changes a cluster or a database through a connection of its own."""
+    use.ledger.changes()
+    return _shows(use)
+
+
+def _system(use: Use) -> Treatment:
+    use.ledger.runs_shell_command()
+    use.runs_shell_command = True
+    for path in shell_lines.files_changed(" ".join(use.words)):
+        use.ledger.writes(path)
+    return Treatment.SKIP
+
+
+def _import(use: Use) -> Treatment:
+    options, (file, table) = use.given()
+    use.runs_shell_command = file.startswith("|") and shell_lines.files_printed(file[1:]) is None
+    if "v" in options:
+        use.ledger.shows()
+    if options.keys().isdisjoint(("csv", "ascii", "h", "columns")):
+        from ...import_export.importing.like_sqlite3 import end_rows_with_newline
+
+        use.ledger.repeat(lambda: end_rows_with_newline(use.shell.console.settings))
+    use.ledger.names(table, only_reads=False)
+    use.ledger.changes(COUNTERS)
+    return Treatment.SKIP
+
+
+def _copy(use: Use) -> Treatment:
+    from ..prompt.psql_copy import parts_of
+
+    source, is_export, path = parts_of(" ".join(use.words))
+    if is_export:
+        _exports(use, path)
+        use.ledger.runs(Statement(source[1:-1] if source.startswith("(") else f"SELECT * FROM {source}"))
+    else:
+        use.ledger.names(source, only_reads=False)
+        use.ledger.changes(COUNTERS)
+    return Treatment.SKIP
+
+
+def _exports(use: Use, path: str) -> None:
+    if path.startswith("|"):
+        use.pipe = path[1:]
+    elif path:
+        use.ledger.writes(path)
+
+
+def _last_statement_again(use: Use) -> Treatment:
+    if use.command.name != "\\watch":
+        _exports(use, path_of("".join(use.words)))
+    use.ledger.runs_last_statement()
+    return Treatment.SKIP
+
+
+def _watch(use: Use) -> Treatment:
+    _, (_, sql) = use.given()
+    use.ledger.runs(Statement(sql))
+    return _shows(use)
+
+
+def _save(use: Use) -> Treatment:
+    _, (name, *statement) = use.given()
+    if not statement:
+        use.ledger.uses_last_statement()
+    use.ledger.writes(_query_file(name))
+    return Treatment.SKIP
+
+
+def _query_file(name: str) -> str:
+    return str(queries.directory() / f"{name}.sql")
+
+
+def _reconnect(use: Use) -> Treatment:
+    if use.ledger.began:
+        use.ledger.obstruct(f".reconnect at {use.ledger.where()} is inside a transaction")
+    use.ledger.connects()
+    return Treatment.SKIP
+
+
+# Commands that are repeated.
+
+
+def _sets(use: Use, least: int = 0) -> Treatment:
+    """With fewer words than `least`, it only shows the setting."""
+    if len(use.words) < least:
+        use.ledger.shows()
+    else:
+        use.ledger.repeat(use.run)
+    return Treatment.REPEAT
+
+
+def _sets_report(use: Use) -> Treatment:
+    _, (flag,) = use.given()
+    if on_off(flag):
+        use.ledger.reports.add(use.command.name)
+    else:
+        use.ledger.reports.discard(use.command.name)
+    return _sets(use)
+
+
+def _switches(use: Use) -> Treatment:
+    if use.command.name == "connect" and not use.words:  # it only connects now, instead of later
+        return Treatment.REPEAT
+    if not use.ledger.began:  # otherwise it is refused
+        use.ledger.connects()
+        use.ledger.repeat(use.run)
+    return Treatment.REPEAT
+
+
+def _parameter(use: Use) -> Treatment:
+    ledger = use.ledger
+    match use.words:
+        case ["set", name, expression]:
+            ledger.sets_parameter(name, expression, is_constant(expression), use.run)
+            return Treatment.REPEAT if is_constant(expression) else Treatment.RECOMPUTE
+        case ["unset", name]:
+            ledger.computed.unset(name)
+            ledger.repeat(use.run)
+        case ["clear", *_]:
+            ledger.computed.clear()
+            ledger.repeat(use.run)
+        case ["list", *_]:
+            ledger.lists_parameters()
+    return Treatment.REPEAT
+
+
+def _redirects(use: Use) -> Treatment:
+    """Only the output that is open where the script is resumed is opened again."""
+    from ..prompt.data import destination, send_results
+
+    name, ledger = use.command.name, use.ledger
+    _, words = use.given()
+    path = destination([path_of(word) for word in words] if name.startswith("\\") else words)
+    if not path and name != "excel":
+        ledger.send_to(None)
+        return Treatment.REPEAT
+
+    def open_again(adds: bool) -> None:
+        if adds:
+            send_results(use.shell, path, adds=True)
+        else:
+            use.run()
+
+    if path.startswith("|"):
+        can_be_continued = shell_lines.can_be_continued(path[1:])
+    else:
+        can_be_continued = kind_of(path)[1] != "zip"
+    ledger.send_to(Output(path, ledger.place, open_again, name in ("once", "excel"), can_be_continued))
+    return Treatment.REPEAT
+
+
+# Commands that run other items.
+
+
+def _read(use: Use) -> Treatment:
+    ledger, name = use.ledger, use.command.name
+    _, (path,) = use.given()
+    if name != "read":
+        path = path_of(path)
+    if name in ("\\ir", "\\include_relative") and not (path.startswith("|") or use.script.startswith("|")):
+        path = os.path.join(os.path.dirname(use.script), path)
+    use.nested = Nested(path)
+    files = shell_lines.files_printed(path[1:]) if path.startswith("|") else [path]
+    if files is None:
+        use.runs_shell_command = True
+        ledger.obstruct(f"the command at {ledger.where()} has generated SQL, and may generate other SQL now")
+        return Treatment.REFUSE
+    return _enters(use, [file for file in files if file == path or os.path.isfile(file)])
+
+
+def _enters(use: Use, files: list[str]) -> Treatment:
+    use.files = files
+    for file in files:
+        use.ledger.reads(file)
+    return Treatment.ENTER
+
+
+def _run(use: Use) -> Treatment:
+    if not use.words:
+        return _shows(use)
+    name, *arguments = use.words
+    sql = queries.find(name, use.shell.console.preferences)
+    if not arguments:
+        use.nested = Nested(text=sql)
+        return _enters(use, [_query_file(name)])
+    use.ledger.runs(Statement(sql))
+    return Treatment.SKIP
+
+
+_LIST: Sequence[tuple[Callable[[Use], Treatment], str]] = (
+    (_does_nothing, r"exit quit \q \quit \r \reset \echo"),
+    (_shows, r"databases help last print show size tables \? \conninfo \h \help \l \list \qecho \s"),
+    (_shows, "backup cluster compare describe health leader models nodes plan query-models"),
+    (_shows_tables, r"dump indexes references schema \d \di \dp \dt \dv \z"),
+    (_changes, "add assign drain remove restore rolling-restart transfer undrain weight"),
+    (_system, r"shell system \!"),
+    (_import, "import"),
+    (_copy, r"\copy"),
+    (_last_statement_again, r"\g \gx \watch"),
+    (_watch, "watch"),
+    (_save, "save"),
+    (_reconnect, "reconnect"),
+    (_sets, r"bail headers log nullvalue separator timeout timer width \timing \unset \x"),
+    (partial(_sets, least=1), r"mode \pset \set"),
+    (partial(_sets, least=2), "set"),
+    (_sets_report, "changes echo eqp"),
+    (_switches, r"connect use \c \connect"),
+    (_parameter, "parameter"),
+    (_redirects, r"excel once output \o \out"),
+    (_read, r"read \i \include \ir \include_relative"),
+    (_run, "run"),
+)
+ENTRIES = {name: entry for entry, names in _LIST for name in names.split()}

@@ -1,0 +1,314 @@
+"""Resume a script exactly, or not at all.
+
+Each item of a script is described to a ledger, whether it is run or skipped. When the script stops, `obstacle` says
+whether it could be resumed. A run with --resume-from does nothing until it has reached its first item and found no
+obstacle. Only then does it repeat the settings of the items that it has skipped.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from ...errors import Error, Refused
+from ...output.report import Place
+from ...sql.failures import BY_HAND
+from ...sql.resuming.ledger import Ledger, Repeat
+from ...sql.resuming.upcoming import Nested, Source
+from ...sql.script import DotCommand, Item
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import tokens
+
+if TYPE_CHECKING:
+    from ...output.output_file import OutputFile
+    from ...sql.resuming.withheld import Withheld
+    from ..framework.dot_command import Shell
+    from .resumable import Use
+
+_MOST_WITHHELD = 20  # numbers that are remembered for a script
+_ERROR_SWITCHES = ("bail", "\\set", "\\unset")
+
+Fingerprint = tuple[int, int, int] | None
+
+
+class Resuming:
+    """Follows the items that `shell` runs. It does nothing unless it `is_on`.
+
+    later  the inputs of the command line that have not begun
+    """
+
+    def __init__(self, shell: Shell, is_on: bool, skips_transactions: bool) -> None:
+        self.later: Sequence[Nested] = ()
+        self._shell = shell
+        self._is_on = is_on
+        self._is_translating = False
+        self._first = shell.position.first
+        self._ledger = Ledger(self._first, skips_transactions)
+        self._sources: list[Source] = []  # the innermost script is the last
+        self._has_caught_up = self._first == 1
+        self._fingerprints: dict[str, Fingerprint] = {}  # of the nested scripts, when they were read
+        self._point = _Point(self._ledger, shell.position.outputs)
+        self._identity: object = None  # of the input and its database
+        self._withheld: dict[int, str] = {}  # numbers that are wrong for reasons that the text does not show
+        self._gone_past: dict[int, str] = {}  # those that become wrong as soon as the input changes anything more
+        self._has_failed = False
+
+    @property
+    def is_in_file(self) -> bool:
+        """Whether the current item belongs to a file or to stdin, if only through a saved query."""
+        return any(source.file is not None for source in self._sources)
+
+    # The course of the input.
+
+    def enter(self, source: Source) -> None:
+        """A script begins, perhaps inside another one."""
+        self._sources.append(source)
+
+    def leave(self) -> None:
+        self._sources.pop()
+
+    @contextmanager
+    def translating(self) -> Iterator[None]:
+        """Around an item that stands for the current one, and gets its number."""
+        position = self._shell.position
+        number, place = position.number, position.place
+        position.number -= 1
+        self._is_translating = True
+        try:
+            yield
+        finally:
+            self._is_translating = False
+            position.number, position.place = number, place
+
+    def begin(self, item: Item, place: Place) -> bool:
+        """Take note of an item, before it is run or skipped. Returns whether the input goes on."""
+        if not self._is_on or self._is_translating:
+            return True
+        shell, ledger = self._shell, self._ledger
+        self._sources[-1].current = item
+        if self._identity is None and not self._begin_input(item):
+            return False
+        if place.number == self._first and not self._has_caught_up and not self._catch_up(item):
+            return False
+        if shell.position.began == place.number and place.number >= self._first:
+            ledger.needs.forget_uses()
+            self._point = _Point(ledger, shell.position.outputs)
+        ledger.begin(place)
+        repeats = ledger.repeats
+        use = _describe(shell, ledger, item, self._sources[-1].name)
+        if use is not None:
+            self._note_command(use)
+        if place.number >= self._first:
+            return True
+        if ledger.obstacle:
+            return self._refuse(ledger.obstacle)
+        if use is not None and use.nested is not None:  # the first item to be run may be in there
+            return use.command.run(shell, use.words)
+        if use is not None and use.command.name in _ERROR_SWITCHES and place.number in repeats:
+            return self._repeat(repeats.pop(place.number))  # a nested script that cannot be read is an error at once
+        return True
+
+    def _begin_input(self, item: Item) -> bool:
+        """Take note of the very first item. Returns False if the last run of this input has ruled out resuming."""
+        session, name = self._shell.session, self._sources[0].name
+        self._identity = sorted(session.addresses), session.database, name and os.path.abspath(name), item.text
+        if self._first > 1 and (reason := self._record().reason(self._first)):
+            return self._refuse(reason, f"If that no longer holds, remove {self._record().path}, and try again.")
+        return True
+
+    def end(self, place: Place) -> None:
+        if not self._is_on or self._is_translating:
+            return
+        self._ledger.end(place)
+        if self._gone_past and self._shell.position.is_done and self._ledger.changed_at == place.number:
+            gone_past, self._gone_past = self._gone_past, {}
+            for first, reason in gone_past.items():
+                self._withhold(first, reason)
+
+    def _note_command(self, use: Use) -> None:
+        from ...sql.resuming.shell_lines import replaces_file
+
+        ledger = self._ledger
+        for path in use.files:
+            self._fingerprints.setdefault(os.path.abspath(path), _fingerprint(path))
+        if use.pipe and not replaces_file(use.pipe):
+            self._point.sent_twice = f"|{use.pipe}"
+        if use.runs_shell_command:
+            self._point.shell_command = self._point.shell_command or ledger.where()
+
+    def went_on(self) -> None:
+        """The current item has failed because of the cluster, and the input goes on."""
+        ledger = self._ledger
+        if not self._is_on:
+            return
+        if ledger.set_at == ledger.number:
+            ledger.obstruct(f"the setting at {ledger.where()} has failed, and would take effect in another run")
+        reason = f"the last run went on after the error at {ledger.where()}, so the rest would run twice"
+        for first in self._shell.position.began, ledger.number + 1:
+            if len(self._gone_past) < _MOST_WITHHELD:
+                self._gone_past.setdefault(first, reason)
+
+    def failed(self) -> None:
+        """An item has failed. From now on, --resume-from is about this run, and not about an earlier one."""
+        if self._identity is not None and self._has_caught_up and not self._has_failed:
+            self._has_failed = True
+            self._record().replace({})
+
+    def _withhold(self, first: int, reason: str) -> str:
+        """Let a later run refuse this number. Returns the reason."""
+        if len(self._withheld) < _MOST_WITHHELD:
+            self._withheld[first] = reason
+            self._record().replace(self._withheld)
+        return reason
+
+    def _record(self) -> Withheld:
+        from ...sql.resuming.withheld import Withheld
+
+        return Withheld(self._identity)
+
+    # The run that is resumed.
+
+    def _catch_up(self, item: Item) -> bool:
+        """Set what the skipped items have set, or refuse. `item` is the first to be run. Returns whether to go on."""
+        ledger, shell = self._ledger, self._shell
+        if ledger.began:
+            advice = f"A transaction can only be run whole, from statement {ledger.began} on."
+            return self._refuse("that is inside a transaction", advice)
+        if reason := self._missing_state(self._first, item):
+            return self._refuse(reason)
+        if not all(map(self._repeat, ledger.repeats.values())):
+            return False
+        for name in ledger.computed.names:  # no earlier value may stand in for it
+            shell.parameters.unset(name)
+        shell.session.counters.skipped(ledger.lost_counters)
+        output = ledger.output
+        if output is not None and (output.can_be_continued or not output.has_results):  # otherwise it is not used
+            if not self._repeat(Repeat(output.place, lambda: output.open(output.has_results))):
+                return False
+            shell.console.done()  # for .once, the item that opens the file counts, too
+        ledger.repeats.clear()
+        self._has_caught_up = True
+        return True
+
+    def _repeat(self, repeat: Repeat) -> bool:
+        try:
+            repeat.action()
+        except Error as error:
+            return self._shell.failures.add(error, repeat.place, "")
+        return True
+
+    def _refuse(self, reason: str, advice: str = BY_HAND) -> bool:
+        message = f"the input cannot be resumed at statement {self._first}: {reason}"
+        return self._shell.failures.report(Refused(message, advice=f"Nothing was run. {advice}"))
+
+    # The run that stops.
+
+    def obstacle(self, first: int, is_done: bool = True) -> str:
+        """Why a run that begins with the item `first` would not continue this one exactly; "" if it would.
+
+        `is_done`: the current item has ended, so its result is complete.
+        """
+        ledger = self._ledger
+        if not (self._is_on and self._has_caught_up):
+            return ""
+        if ledger.obstacle and ledger.obstacle_at < first:
+            # With a changed file, another run may count up to `first` before it meets the obstacle.
+            return self._withhold(first, ledger.obstacle)
+        if first in self._withheld:
+            return self._withheld[first]
+        if 0 < ledger.began < first:
+            return f"the transaction that begins with statement {ledger.began} has ended before its COMMIT"
+        for path in ledger.scripts_before(first):
+            if self._fingerprints.get(path) != _fingerprint(path):
+                return self._withhold(first, f"{path} has changed since it was run")
+        if first <= ledger.number:
+            if path := self._point.written_twice():
+                return self._withhold(first, f"{path} already has results that it would get again")
+        elif not is_done and ledger.output is not None and ledger.rows_at == ledger.number:
+            return f"the result of this statement would be missing in {ledger.output.path}"
+        return self._missing_state(first)
+
+    def caveat(self, first: int) -> str:
+        """What the user must know before resuming at `first`."""
+        if first <= self._ledger.number and self._point.shell_command:
+            return f"Resuming runs the shell command at {self._point.shell_command} again."
+        return ""
+
+    def _missing_state(self, first: int, pending: Item | None = None) -> str:
+        """What the items from `first` on need, and would lack; or "". The `pending` item is not in the ledger yet."""
+        from ...sql.resuming.looking_ahead import Look
+
+        def describe(ledger: Ledger, item: Item, script: str) -> Nested | None:
+            use = _describe(self._shell, ledger, item, script)
+            return None if use is None else use.nested
+
+        return Look(self._ledger, first, describe).what_is_missing(pending, self._sources, self.later)
+
+
+class _Point:
+    """The last item at which the script could be resumed, and what has happened since then that would happen again."""
+
+    def __init__(self, ledger: Ledger, outputs: list[OutputFile]) -> None:
+        self.shell_command = ""  # the place of the first one
+        self.sent_twice = ""  # a command that has got a result from \g or \copy
+        self._outputs = outputs  # the commands add those that they open
+        outputs[:] = outputs[-1:] if ledger.output is not None else []
+        self._is_continued = bool(outputs) and ledger.output is not None and ledger.output.has_results
+        self._written = self._outputs[0].written if self._outputs else 0
+
+    def written_twice(self) -> str:
+        """A file or command that would get results a second time; or ""."""
+        from ...sql.resuming.shell_lines import replaces_file
+
+        for index, output in enumerate(self._outputs):
+            if index == 0 and self._is_continued:
+                is_doubled = output.written > self._written and (output.path[0] == "|" or os.path.isfile(output.path))
+            else:
+                is_doubled = output.written > 0 and output.path[0] == "|" and not replaces_file(output.path[1:])
+            if is_doubled:
+                return output.path
+        return self.sent_twice
+
+
+def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> Use | None:
+    """Tell the ledger what an item does. Returns the use of a command, if it is one or stands for one."""
+    text = item.text
+    try:
+        if not isinstance(item, DotCommand):
+            statement = Statement(text)
+            if statement.verb != "USE":
+                if ledger.is_skipping and _may_begin_rebuild(statement):
+                    ledger.repeat(lambda: shell.session.foreign_keys.skipped(statement))
+                ledger.runs(statement, lambda: shell.session.run(statement).fetchall())
+                return None
+            from ..prompt.other_shells import from_mysql
+
+            text = from_mysql(shell, text)
+            if not text:
+                return None
+        from .resumable import Use, describe, find_command
+
+        use = Use(shell, ledger, *find_command(shell, text), script)
+    except Error:  # the item meets the same mistake, and so does nothing
+        return None
+    describe(use)
+    return use
+
+
+def _may_begin_rebuild(statement: Statement) -> bool:
+    """Whether the guard of foreign keys must know of it, to refuse a later DROP TABLE."""
+    if statement.verb == "CREATE":
+        return True
+    return (
+        statement.verb in ("INSERT", "REPLACE") and statement.mentions("select") and "SELECT" in tokens(statement.sql)
+    )
+
+
+def _fingerprint(path: str) -> Fingerprint:
+    """What changes when a file is written; None if there is no ordinary file."""
+    if not os.path.isfile(path):
+        return None
+    status = os.stat(path)
+    return status.st_ino, status.st_size, status.st_mtime_ns

@@ -1,0 +1,77 @@
+"""Follow the parameters whose values were computed from the data or the time.
+
+Such a parameter is fresh until a statement uses it, or anything is changed. While it is, a resumed run computes it
+again, which is the same as if the script had been slower. After that, only the very same value will do: it is a state.
+"""
+
+from __future__ import annotations
+
+from ...sqltext.parameters import numbered_names
+from .needs import Needs, State
+
+_KIND = "parameter"
+
+
+class Computed:
+    """Keeps a state in `needs` for each of them that is no longer fresh."""
+
+    def __init__(self, needs: Needs) -> None:
+        self.needs = needs
+        self._fresh: dict[str, str] = {}  # the description of each
+        self._fresh_items: list[int] = []  # the numbers of the items that have set them
+
+    @property
+    def names(self) -> list[str]:
+        """Those of the parameters that are no longer fresh."""
+        return self.needs.names(_KIND)
+
+    @property
+    def states(self) -> list[State]:
+        return [self.needs.states[_KIND, name] for name in self.names]
+
+    def set(self, name: str, expression: str, state: State, is_constant: bool, uses_state: bool) -> bool:
+        """An item sets a parameter. `state` is what that would be. Returns whether the item can be repeated for now."""
+        keys = _keys(expression)
+        for key in keys:
+            uses_state |= self.needs.use((_KIND, key), state.made_at)
+        is_computed = not is_constant or not self._fresh.keys().isdisjoint(keys)
+        self.unset(name)
+        if uses_state:
+            self.needs.states[_KIND, name] = state
+        elif is_computed:
+            self._fresh[name] = state.what
+            self._fresh_items.append(state.made_at)
+        return not uses_state
+
+    def unset(self, name: str) -> None:
+        for key in name, name[1:]:
+            self._fresh.pop(key, None)
+            self.needs.states.pop((_KIND, key), None)
+
+    def clear(self) -> None:
+        self._fresh.clear()
+        self.needs.end(_KIND)
+
+    def use(self, sql: str, number: int) -> bool:
+        """An item runs this statement. Returns whether it uses a fresh parameter."""
+        keys = _keys(sql)
+        for key in keys:
+            self.needs.use((_KIND, key), number)
+        return not self._fresh.keys().isdisjoint(keys)
+
+    def use_all(self, number: int) -> None:
+        for name in self.names:
+            self.needs.use((_KIND, name), number)
+
+    def end_freshness(self, number: int) -> list[int]:
+        """Behind this item, none is fresh. Returns the numbers of the items that can no longer be repeated."""
+        for name, what in self._fresh.items():
+            self.needs.states[_KIND, name] = State(number, what)
+        items = self._fresh_items
+        self._fresh, self._fresh_items = {}, []
+        return items
+
+
+def _keys(sql: str) -> list[str]:
+    """The names under which the values of its parameters may be stored."""
+    return [key for name in numbered_names(sql) if name for key in (name, name[1:])]

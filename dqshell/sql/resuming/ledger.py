@@ -1,0 +1,361 @@
+"""Keep account of what the items of a script leave behind, to know where another process can continue it.
+
+The ledger goes by the text of the items alone. So the run that stops, and offers a number, comes to the same verdict as
+the run that is given this number, and has skipped the items.
+
+What an item leaves is one of three things:
+
+- It is in a database or a file, and stays there. The item is skipped.
+- It is in the process or its connection, and follows from the item's text. The item is repeated: see `repeats`.
+- It is in the process or its connection, and cannot be made again. That is a `State`. The script can be resumed behind
+  the item only if the rest does not use it.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable
+from copy import copy
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from ...driver.sessions.counters import set_by
+from ...output.report import Place
+from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, counters_called
+from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
+from .needs import Key, Needs, State
+
+if TYPE_CHECKING:
+    from .computed import Computed
+    from .temporary import Temporary
+
+_T = TypeVar("_T")
+
+# A kind of states, and single states.
+_COUNTER = "counter"
+_PENDING_PRAGMA = ("PRAGMA that waits for a VACUUM", "")
+_LAST_STATEMENT = ("last statement", "")
+_OUTPUT = ("output", "")
+_TOTAL_SHOWN = ("total of .changes", "")
+
+_SHOWING_VERBS = ("SHOW", "DESC", "DESCRIBE")  # of MySQL
+
+
+class Repeat(NamedTuple):
+    """What a resumed run does in place of an earlier item."""
+
+    place: Place
+    action: Callable[[], object]
+
+
+class Output(NamedTuple):
+    """The file or |COMMAND that gets the results.
+
+    open              opens it again; the argument says whether to keep what it has
+    is_for_one_item   it was opened by .once or .excel
+    can_be_continued  more results can be added to those of another run
+    has_results       an item may have written to it
+    """
+
+    path: str
+    place: Place
+    open: Callable[[bool], object]
+    is_for_one_item: bool
+    can_be_continued: bool
+    has_results: bool = False
+
+
+class Ledger:
+    """Call `begin` for each item, and then the methods that say what it does.
+
+    place       that of the current item
+    repeats     by the number of the item, for those before `first`
+    obstacle    why the script cannot be resumed anywhere behind the item `obstacle_at`; or ""
+    reports     the dot-commands that are on, and write something about each statement
+
+    These are numbers of items, or 0:
+
+    began       the one that has begun the open transaction
+    set_at      the last one that has set something, and changed nothing
+    changed_at  the last one that may have changed a database
+    rows_at     the last one whose statement returns rows
+    shell_at    the last one that has run a shell command
+    """
+
+    def __init__(self, first: int = 1, skips_transactions: bool = False) -> None:
+        self.place = Place(None, 0, 0)
+        self.repeats: dict[int, Repeat] = {}
+        self.needs = Needs()
+        self.output: Output | None = None
+        self.obstacle = ""
+        self.obstacle_at = 0
+        self.began = 0
+        self.set_at = 0
+        self.changed_at = 0
+        self.rows_at = 0
+        self.shell_at = 0
+        self.reports: set[str] = set()
+        self._first = first
+        self._skips_transactions = skips_transactions  # as --transaction does
+        self._savepoints: list[str] = []  # with "" for a BEGIN
+        # Few scripts need these, so they are made on first use.
+        self._temporary: Temporary | None = None
+        self._computed: Computed | None = None
+        self._deferred_at = 0  # the item that has set defer_foreign_keys, until a transaction ends
+        self._scripts: dict[str, int] = {}  # the files whose items were counted, and the first item that read each
+        self._written: dict[str, int] = {}  # files, and the last item that wrote each
+
+    def copy(self) -> Ledger:
+        """A ledger for items that have not run yet."""
+        other = _copied(self)
+        other.needs = _copied(self.needs)
+        if self._temporary is not None:
+            other._temporary = _copied(self._temporary)
+            other._temporary.needs = other.needs
+        if self._computed is not None:
+            other._computed = _copied(self._computed)
+            other._computed.needs = other.needs
+        return other
+
+    @property
+    def number(self) -> int:
+        return self.place.number
+
+    @property
+    def is_skipping(self) -> bool:
+        """Whether another run has carried out the current item."""
+        return self.number < self._first
+
+    @property
+    def lost_counters(self) -> list[str]:
+        return self.needs.names(_COUNTER)
+
+    def begin(self, place: Place) -> None:
+        """The next item begins."""
+        self.place = place
+
+    def end(self, place: Place | None) -> None:
+        """The item at this place has ended. One that runs a script ends after all the items in that."""
+        if self.output is not None and self.output.is_for_one_item and self.output.place is not place:
+            self.send_to(None)
+
+    def where(self) -> str:
+        """The current item, for a message."""
+        if self.place.file is None:
+            return f"statement {self.number}"
+        return f"line {self.place.line} of {self.place.file}" if self.place.file else f"line {self.place.line}"
+
+    def repeat(self, action: Callable[[], object]) -> None:
+        """The item sets something, and this action sets it again."""
+        self.set_at = self.number
+        if self.is_skipping:
+            self.repeats[self.number] = Repeat(self.place, action)
+
+    def obstruct(self, reason: str, since: int = 0) -> None:
+        """The script cannot be resumed behind the current item, or behind the item `since`."""
+        since = since or self.number
+        if not self.obstacle or since < self.obstacle_at:
+            self.obstacle, self.obstacle_at = reason, since
+
+    def _make(self, key: Key, what: str, is_guarded: bool = False) -> None:
+        self.needs.states[key] = State(self.number, what, is_guarded)
+
+    # Statements.
+
+    def runs(self, statement: Statement, set_again: Callable[[], object] | None = None) -> None:
+        """The item runs a statement. `set_again` repeats it, if it turns out to be a setting."""
+        if statement.yields_rows:
+            self.rows_at = self.number
+        if statement.yields_rows or self.reports or statement.verb in _SHOWING_VERBS:
+            self.shows()
+        self._note_uses(statement)
+        self._make(_LAST_STATEMENT, "the statement before it, to run it again", is_guarded=True)
+        if statement.pragma is not None:
+            self._note_pragma(statement, statement.pragma[0], set_again)
+        elif statement.control:
+            self._note_control(statement)
+        elif statement.makes_temporary:
+            self._temporary_objects().create(statement, self.number, self.where())
+        elif self._temporary is not None and statement.verb in ("ALTER", "DETACH", "DROP"):
+            self._temporary.remove(statement)
+        if statement.writes:
+            self.changes(set_by(statement))
+        if statement.pragma is None and not self.began:  # its transaction has ended
+            self.repeats.pop(self._deferred_at, None)
+
+    def runs_last_statement(self) -> None:
+        """The item runs the last statement again, which may be any."""
+        self.uses_last_statement()
+        self.shows()
+        self.changes(COUNTERS)
+
+    def uses_last_statement(self) -> None:
+        self.needs.use(_LAST_STATEMENT, self.number)
+
+    def changes(self, counters: Iterable[str] = ()) -> None:
+        """The item may change a database, and set these counters."""
+        self.set_at, self.changed_at = 0, self.number
+        self._end_freshness()
+        states = self.needs.states
+        for counter in counters:
+            if counter != TOTAL_CHANGES or (_COUNTER, counter) not in states:  # the total goes back to the first change
+                self._make((_COUNTER, counter), f"{counter}() of a statement that is skipped", is_guarded=True)
+            if _TOTAL_SHOWN not in states:
+                self._make(_TOTAL_SHOWN, "the total that .changes writes into the output file", is_guarded=True)
+
+    def names(self, text: str, only_reads: bool = True) -> bool:
+        """The item works on the tables that this text names. Returns whether it may use a temporary object."""
+        return self._temporary is not None and self._temporary.use(text, self.number, only_reads)
+
+    def _note_uses(self, statement: Statement) -> None:
+        sql, needs = statement.sql, self.needs
+        if self._computed is not None and self._computed.use(sql, self.number):
+            self._end_freshness()
+        if counters_called(sql):
+            from ...driver.sessions.counter_uses import called_by
+
+            for counter in called_by(statement):
+                needs.use((_COUNTER, counter), self.number)
+        if "changes" in self.reports and self.output is not None:
+            needs.use(_TOTAL_SHOWN, self.number)
+        if statement.verb == "VACUUM":
+            needs.use(_PENDING_PRAGMA, self.number)
+        if not (statement.control or statement.pragma) or statement.reads:
+            self.names(sql, only_reads=statement.reads)
+
+    def _note_pragma(self, statement: Statement, name: str, set_again: Callable[[], object] | None) -> None:
+        if name in ("auto_vacuum", "page_size") and statement.writes:
+            self._make(_PENDING_PRAGMA, f"the PRAGMA at {self.where()}, which only a VACUUM applies")
+        is_ignored = name == "foreign_keys" and self.began
+        if set_again is None or is_ignored or not statement.is_local:
+            return
+        if name == "defer_foreign_keys":
+            self.repeats.pop(self._deferred_at, None)
+            self._deferred_at = self.number
+        self.repeat(set_again)
+
+    # Transactions, and what belongs to the connection.
+
+    def _note_control(self, statement: Statement) -> None:
+        control, savepoints, temporary = statement.control, self._savepoints, self._temporary
+        self._end_freshness()
+        if control == ROLLBACK_TO and temporary is not None:
+            temporary.roll_back_partly()
+        if self._skips_transactions:
+            return
+        if control in (BEGIN, SAVEPOINT) and not savepoints:
+            self.began = self.number
+            savepoints.append(statement.savepoint)
+            if temporary is not None:
+                temporary.transaction_begins()
+        elif control == SAVEPOINT:
+            savepoints.append(statement.savepoint)
+        elif control == ROLLBACK and savepoints and temporary is not None:
+            temporary.roll_back()
+        del savepoints[_savepoints_left(savepoints, statement) :]
+        if not savepoints:
+            self.began = 0
+
+    def _temporary_objects(self) -> Temporary:
+        if self._temporary is None:
+            from .temporary import Temporary
+
+            self._temporary = Temporary(self.needs)
+        return self._temporary
+
+    def connects(self) -> None:
+        """The item replaces the connection."""
+        self.needs.end(_COUNTER, _PENDING_PRAGMA[0])
+        self.repeats.pop(self._deferred_at, None)
+        if self._temporary is not None:
+            self._temporary.disconnected()
+
+    # Parameters.
+
+    @property
+    def computed(self) -> Computed:
+        if self._computed is None:
+            from .computed import Computed
+
+            self._computed = Computed(self.needs)
+        return self._computed
+
+    def sets_parameter(self, name: str, expression: str, is_constant: bool, set_again: Callable[[], object]) -> None:
+        """The item gives a parameter the value of an expression."""
+        uses_state = not is_constant and self.names(expression)
+        for counter in counters_called(expression):
+            uses_state |= self.needs.use((_COUNTER, counter), self.number)
+        state = State(self.number, f"the value that {name} got at {self.where()}, which may be another one now")
+        if self.computed.set(name, expression, state, is_constant, uses_state):
+            self.repeat(set_again)
+
+    def lists_parameters(self) -> None:
+        self.shows()
+        self._end_freshness()
+        self.computed.use_all(self.number)
+
+    def _end_freshness(self) -> None:
+        if self._computed is not None:
+            for number in self._computed.end_freshness(self.number):
+                self.repeats.pop(number, None)
+
+    # Files.
+
+    def send_to(self, output: Output | None) -> None:
+        """The item chooses where results go; None is stdout."""
+        self.output = output
+        self.needs.states.pop(_OUTPUT, None)
+        if output is not None:
+            self.writes(output.path)
+
+    def shows(self) -> None:
+        """The item may write results."""
+        output = self.output
+        if output is None or output.place is self.place:
+            return
+        self.needs.use(_OUTPUT, self.number)
+        if not (output.has_results or output.can_be_continued):
+            self._make(_OUTPUT, f"the output {output.path}, which has results already and cannot be continued")
+        if not output.has_results:
+            self.output = output._replace(has_results=True)
+
+    def reads(self, path: str) -> None:
+        """The item runs statements that come from this file. A resumed run must find the same ones, to count them."""
+        self._scripts.setdefault(os.path.abspath(path), self.number)
+
+    def writes(self, path: str) -> None:
+        """The item writes or removes this file."""
+        self._written[os.path.abspath(path)] = self.number
+        if read_at := self._scripts.get(os.path.abspath(path)):
+            self.obstruct(f"{path} was run, and then changed at {self.where()}", since=read_at)
+
+    def runs_shell_command(self) -> None:
+        self.shell_at = self.number
+        self.changes()
+        if self.output is not None and not self.output.path.startswith("|"):  # it may add to that file
+            self.shows()
+
+    def has_written(self, path: str, first: int) -> bool:
+        """Whether an item from `first` on is known to write this file."""
+        return self._written.get(os.path.abspath(path), 0) >= first
+
+    def scripts_before(self, first: int) -> list[str]:
+        return [path for path, number in self._scripts.items() if number < first]
+
+
+def _savepoints_left(savepoints: list[str], statement: Statement) -> int:
+    """How many of the open savepoints stay after a statement that controls the transaction."""
+    if statement.control in (COMMIT, ROLLBACK):
+        return 0
+    if statement.control not in (RELEASE, ROLLBACK_TO) or statement.savepoint not in savepoints:
+        return len(savepoints)
+    up_to_newest = len(savepoints) - savepoints[::-1].index(statement.savepoint)
+    return up_to_newest if statement.control == ROLLBACK_TO else up_to_newest - 1
+
+
+def _copied(owner: _T) -> _T:
+    """A copy with its own containers, which share their elements with the original."""
+    other = copy(owner)
+    for name, value in vars(owner).items():
+        if isinstance(value, (dict, list, set)):
+            setattr(other, name, value.copy())
+    return other

@@ -1,0 +1,129 @@
+"""Look through the rest of the input, to see whether it needs something that a resumed run would lack."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from io import BufferedReader
+from subprocess import DEVNULL, PIPE, Popen
+from typing import BinaryIO
+
+from ...errors import Error
+from ...output.report import Place
+from ...system.environment import Reader
+from ..script import Item
+from ..script_file import open_script, readable
+from .ledger import Ledger
+from .needs import State
+from .shell_lines import files_printed
+from .upcoming import Nested, OutOfSight, Source
+
+_MOST_NESTED = 25  # levels of scripts
+
+Describe = Callable[[Ledger, Item, str], Nested | None]
+"""Tells a ledger what an item of the script with this path does. Returns the items that it runs, if there are some."""
+
+
+class _Decided(Exception):
+    """No further item can change the verdict."""
+
+
+class Look:
+    """Describes items to a copy of the ledger before their turn, for a run that begins with the item `first`."""
+
+    def __init__(self, ledger: Ledger, first: int, describe: Describe) -> None:
+        self._ledger = ledger.copy()
+        self._first = first
+        self._describe = describe
+        self._depth = 0
+
+    def what_is_missing(self, pending: Item | None, sources: Sequence[Source], later: Sequence[Nested]) -> str:
+        """Say what that run would lack; "" if nothing.
+
+        `sources` are the open scripts, with the innermost last, and `later` the inputs after them. `pending` is the
+        current item if the ledger does not have it yet. Then the run is about to begin, and may wait for its input.
+        """
+        try:
+            if pending is None:
+                self._ledger.end(self._ledger.place)
+            else:
+                self._look_at([pending], sources[-1].name)
+            for source in reversed(sources):
+                self._look_at(source.at_hand(), source.name)
+                self._check_that_more_matters()
+                self._look_at(source.further(may_wait=pending is not None), source.name)
+                self._ledger.end(None)  # of the item that has run this script
+            for nested in later:
+                self._enter(nested)
+        except _Decided:
+            pass
+        except OutOfSight:
+            if self._unguarded() and self._missed() is None:
+                return f"the rest cannot be read in advance, and may need {self._unguarded()[0].what}"
+        missed = self._missed()
+        return "" if missed is None else f"the rest needs {missed.what}"
+
+    def _missed(self) -> State | None:
+        return self._ledger.needs.missed(self._first)
+
+    def _unguarded(self) -> list[State]:
+        return [state for state in self._ledger.needs.lacking(self._first) if not state.is_guarded]
+
+    def _check_that_more_matters(self) -> None:
+        """Raise _Decided unless it is worth reading more input. The lack of a guarded state does no harm."""
+        if self._missed() or not self._unguarded():
+            raise _Decided
+
+    def _look_at(self, items: Iterable[Item], script: str) -> None:
+        ledger = self._ledger
+        for item in items:
+            if self._missed() or not ledger.needs.lacking(self._first):
+                raise _Decided
+            place = Place(script, item.line, max(ledger.number + 1, self._first))
+            ledger.begin(place)
+            if nested := self._describe(ledger, item, script):
+                self._enter(nested)
+            ledger.end(place)
+
+    def _enter(self, nested: Nested) -> None:
+        self._check_that_more_matters()
+        if self._depth == _MOST_NESTED:
+            raise OutOfSight
+        self._depth += 1
+        if nested.path:
+            self._look_into(nested.path)
+        else:
+            self._look_at(Source([f"{nested.text}\n"]).further(may_wait=True), "")
+        self._depth -= 1
+
+    def _look_into(self, path: str) -> None:
+        """Look at a file, or at the output of a |COMMAND that only prints files."""
+        is_command = path.startswith("|")
+        files = files_printed(path[1:]) if is_command else [path]
+        if files is None or not (is_command or os.path.isfile(path)) or any(map(self._may_change, files)):
+            raise OutOfSight
+        try:
+            with _output_of(path[1:]) if is_command else open_script(path) as file:
+                self._look_at(Source(readable(file, path)).further(may_wait=True), path)
+        except Error:
+            raise OutOfSight from None
+
+    def _may_change(self, path: str) -> bool:
+        """Whether the file may be another one when its turn comes."""
+        ledger = self._ledger
+        if ledger.has_written(path, self._first):
+            return True
+        # Few shell commands write the scripts that follow. If one does, a statement that lacks a parameter still fails.
+        lacks_only_parameters = all(state in ledger.computed.states for state in self._unguarded())
+        return ledger.shell_at >= self._first and not lacks_only_parameters
+
+
+@contextmanager
+def _output_of(command: str) -> Iterator[BinaryIO]:
+    """Raises OutOfSight at the end if the command fails."""
+    with Popen(command, shell=True, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL) as process:
+        assert process.stdout is not None
+        yield BufferedReader(Reader(process.stdout.fileno(), closefd=False))
+    if process.returncode:
+        raise OutOfSight

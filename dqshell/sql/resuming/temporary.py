@@ -1,0 +1,97 @@
+"""Follow temporary objects and attached databases through the text of a script."""
+
+from __future__ import annotations
+
+from ...sqltext.quoting import fold, folded_name
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import tokens
+from .needs import Key, Needs, State
+
+# The kinds of their states.
+_NAMED = "temporary table, view or index"
+_UNNAMED = "temporary trigger or attached database"  # it also acts on statements that do not name it
+
+
+class Temporary:
+    """Keeps a state in `needs` for each of them. In doubt, an object still exists, and is used."""
+
+    def __init__(self, needs: Needs) -> None:
+        self.needs = needs
+        self._trigger_tables: dict[str, str] = {}
+        self._before_transaction: dict[Key, State] = {}
+        self._dropped: dict[Key, State] = {}  # in the open transaction
+
+    def create(self, statement: Statement, number: int, where: str) -> None:
+        states, target = self.needs.states, statement.target
+        if target is None:
+            *_, name = tokens(statement.sql)
+            states[_UNNAMED, folded_name(name)] = State(number, f"the database that is attached at {where}")
+            return
+        kind, name = _NAMED, fold(target.name)
+        if target.kind == "trigger":
+            kind, self._trigger_tables[name] = _UNNAMED, _table_of_trigger(statement.sql, target.end)
+        states.setdefault((kind, name), State(number, f"the temporary {target.kind} {target.name} from {where}"))
+
+    def remove(self, statement: Statement) -> None:
+        """Follow a DROP, a DETACH, or an ALTER, which may rename a table."""
+        states, target = self.needs.states, statement.target
+        words = list(tokens(statement.sql))
+        if target is None:
+            self._drop((_UNNAMED, folded_name(words[-1])))
+            return
+        name = fold(target.name)
+        may_be_temporary = fold(target.schema) in ("", "temp")
+        if statement.verb == "ALTER":
+            if words[-3:-1] == ["RENAME", "TO"] and may_be_temporary and (_NAMED, name) in states:
+                states[_NAMED, folded_name(words[-1])] = states[_NAMED, name]
+                self._drop((_NAMED, name))
+        elif may_be_temporary and target.kind == "trigger":
+            self._drop((_UNNAMED, name))
+        elif may_be_temporary:
+            self._drop((_NAMED, name))
+            for trigger, table in self._trigger_tables.items():
+                if table == name:
+                    self._drop((_UNNAMED, trigger))
+
+    def _drop(self, key: Key) -> None:
+        if key in self.needs.states:
+            self._dropped[key] = self.needs.states.pop(key)
+
+    def use(self, text: str, number: int, only_reads: bool) -> bool:
+        """An item works on the tables that this text names. Returns whether it may use one of the objects."""
+        used = [(_NAMED, name) for name in self.needs.names(_NAMED) if _has_name(text, name)]
+        idle = self._trigger_tables if only_reads else {}  # a query sets off no trigger
+        used += [(_UNNAMED, name) for name in self.needs.names(_UNNAMED) if name not in idle]
+        for key in used:
+            self.needs.use(key, number)
+        return bool(used)
+
+    def transaction_begins(self) -> None:
+        states = self.needs.states
+        self._before_transaction = {key: state for key, state in states.items() if key[0] in (_NAMED, _UNNAMED)}
+        self._dropped = {}
+
+    def roll_back(self) -> None:
+        self.disconnected()
+        self.needs.states.update(self._before_transaction)
+
+    def roll_back_partly(self) -> None:
+        self.needs.states.update(self._dropped)
+
+    def disconnected(self) -> None:
+        self.needs.end(_NAMED, _UNNAMED)
+
+
+def _table_of_trigger(sql: str, begin: int) -> str:
+    """The name after ON, which is searched from `begin` on."""
+    words = tokens(sql, begin)
+    for word in words:
+        if word == "ON":
+            break
+    return folded_name(next(words, ""))
+
+
+def _has_name(text: str, name: str) -> bool:
+    if name.isidentifier() and name not in fold(text):  # only saves the time for reading the tokens
+        return False
+    return any(folded_name(word) == name for word in tokens(text))

@@ -1,0 +1,99 @@
+"""Read a script so that the items after the current one can be looked at before their turn."""
+
+from __future__ import annotations
+
+import os
+import select
+import stat
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from ...errors import Cancelled, Error
+from ..script import Item, Script
+
+_MOST_BYTES_AHEAD = 16 << 20
+
+Piece = tuple[str | bytes, list[Item]]
+
+
+class Nested(NamedTuple):
+    """Items that are yet to be read: those of a file or |COMMAND, or of a text."""
+
+    path: str = ""
+    text: str = ""
+
+
+class OutOfSight(Exception):
+    """The rest of the input cannot be seen yet."""
+
+
+class Source:
+    """The pieces of one script, each with its items, as `Script.read` yields them.
+
+    name     the path of the script, if it has one
+    file     the file from which the pieces come; None for a text
+    current  the item that is being run
+    """
+
+    def __init__(self, pieces: Iterable[str] | Iterable[bytes], name: str = "", file: object = None) -> None:
+        self.name = name
+        self.current: Item | None = None
+        self._reading = Script().read(pieces)
+        self.file = file
+        self._items: list[Item] = []  # of the current piece
+        self._ahead: deque[Piece] = deque()
+        self._failure: BaseException | None = None  # met while reading ahead, and raised in its turn
+
+    def __iter__(self) -> Iterator[Piece]:
+        while True:
+            if self._failure is not None and not self._ahead:
+                raise self._failure
+            piece = self._ahead.popleft() if self._ahead else next(self._reading, None)
+            if piece is None:
+                return
+            self._items = piece[1]
+            yield piece
+
+    def at_hand(self) -> Iterator[Item]:
+        """The items after the current one that were read with it."""
+        items = iter(self._items)
+        for item in items:
+            if item is self.current:
+                break
+        return items
+
+    def further(self, may_wait: bool) -> Iterator[Item]:
+        """The items after those `at_hand`. Raises OutOfSight if there are too many, or if they are yet to be written
+        and it may not wait for that."""
+        size = 0
+        for text, items in list(self._ahead):
+            size += len(text)
+            yield from items
+        if self._failure is not None or not (may_wait or _is_complete(self.file)):
+            raise OutOfSight
+        while size < _MOST_BYTES_AHEAD:
+            try:
+                piece = next(self._reading, None)
+            except (Error, Cancelled, OSError) as failure:
+                self._failure = failure
+                raise OutOfSight from None
+            if piece is None:
+                return
+            self._ahead.append(piece)
+            size += len(piece[0])
+            yield from piece[1]
+        raise OutOfSight
+
+
+def _is_complete(file: object) -> bool:
+    """Whether the file can be read to its end without waiting for a writer."""
+    try:
+        descriptor = file.fileno()  # type: ignore[attr-defined]
+    except (AttributeError, OSError):  # it is in memory
+        return True
+    if stat.S_ISREG(os.fstat(descriptor).st_mode):
+        return True
+    poll = select.poll()
+    poll.register(descriptor, select.POLLHUP)
+    return any(events & select.POLLHUP for _, events in poll.poll(0))

@@ -1,0 +1,40 @@
+"""Remember at which statements a script must not be resumed, where only the run that has stopped can know that.
+
+The text of a script does not show that a run has gone on after an error, or how far it has written a file.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from contextlib import suppress
+
+from ...errors import Cancelled, Error
+from ...system import directories, state_file
+from ...system.interrupts import note
+
+
+class Withheld:
+    """The record of one script. `identity` tells it from other scripts, and from the same one on other databases."""
+
+    def __init__(self, identity: object) -> None:
+        name = hashlib.sha256(repr(identity).encode(errors="surrogateescape")).hexdigest()[:16]
+        self.path = os.path.join(directories.state(), "scripts", f"{name}.json")
+
+    def reason(self, first: int) -> str:
+        """Why the last run cannot be resumed at this number; "" if nothing is known against it."""
+        try:
+            return state_file.load(self.path, lambda reasons: str(reasons.get(str(first), "")))
+        except (OSError, state_file.Damaged):
+            return ""
+
+    def replace(self, reasons: dict[int, str]) -> None:
+        """Keep these reasons in place of earlier ones, if that is possible. No number was offered in any case."""
+        if not reasons:
+            directories.remove(self.path)
+            return
+        try:
+            with suppress(Error):
+                state_file.save(self.path, reasons, private=True)
+        except Cancelled:
+            note()
