@@ -212,11 +212,6 @@ def _verb_after_explain(words: Iterator[str]) -> str:
     return word
 
 
-def is_setting(sql: str) -> bool:
-    """Whether the statement only changes a setting of the connection."""
-    return next(tokens(sql), "") in ("PRAGMA", "EXPLAIN") and Statement(sql).is_local
-
-
 def _verb_and_rest(sql: str) -> tuple[str, Iterator[str]]:
     """The verb of the main statement, and the tokens after it, which are read only when they are asked for."""
     if first := _FIRST_WORD(sql):

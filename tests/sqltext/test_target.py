@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.sqltext.statement import Statement, is_setting, statements
+from dqshell.sqltext.statement import Statement, statements
 from dqshell.sqltext.target import tables_read
 from dqshell.sqltext.tokens import tokens
 
@@ -156,11 +156,6 @@ def test_the_write_lock(sql, tmp_path):
             is_locked = True
     assert statement.takes_write_lock == is_locked
     assert statement.writes == (is_locked and not statement.control)
-
-
-def test_a_setting_is_a_pragma():
-    assert is_setting(f"/*{' ' * 2000}*/ PRAGMA foreign_keys=OFF")
-    assert not is_setting("CREATE TEMP TABLE pragmas (a)")
 
 
 def test_the_statements_of_a_script():

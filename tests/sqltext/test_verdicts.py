@@ -20,7 +20,7 @@ from dqshell.kube.guards import unnoticed
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
 from dqshell.sqltext.extent import affected
-from dqshell.sqltext.statement import Statement, is_setting
+from dqshell.sqltext.statement import Statement
 from dqshell.sqltext.tokens import spans
 
 ROUNDS = 25
@@ -149,7 +149,6 @@ def verdicts(sql):
         "target": target and (target.kind, target.schema.lower(), target.on_conflict, target.is_conditional),
         "calls": statement.calls("changes"),
         "actions": conflict_actions(sql),
-        "is_setting": is_setting(sql),
         "refused": [refusal(check_statement, statement, kind) for kind in KINDS],
         "holds": holds_anyway(statement),
         "spills": [spills(statement, kind) for kind in KINDS],

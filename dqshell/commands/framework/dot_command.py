@@ -51,8 +51,6 @@ class Shell(Protocol):
     @property
     def parameters(self) -> Parameters: ...
 
-    def was_run(self, further: int = 0) -> bool: ...
-
     def use(self, session: Session) -> None: ...
 
     def run(self, text: str) -> bool: ...
@@ -77,8 +75,9 @@ class DotCommandSpec:
                takes the rest of the line unchanged
     options    come before a repeated FILE, which may be a |COMMAND with its own options
     offline    the command does not use the session's connection, so it runs immediately, whatever the cluster does
-    sets       the command affects what follows it, so it runs again when a script is resumed later
     changes    the command may change a cluster or its data
+
+    A script can be resumed behind a command only if that is listed in commands/sql/resumable.py.
     """
 
     def __init__(
@@ -89,7 +88,6 @@ class DotCommandSpec:
         *,
         options: Iterable[Option] = (),
         offline: bool = False,
-        sets: bool = False,
         changes: bool = False,
     ) -> None:
         self.name, _, self.arguments = usage.partition(" ")
@@ -97,7 +95,6 @@ class DotCommandSpec:
         self.action = action
         self.options = list(options)
         self.offline = offline
-        self.sets = sets
         self.changes = changes
 
     @property

@@ -75,6 +75,7 @@ def _shell(shell: Shell, line: str) -> None:
             raise_if_interrupted()  # Ctrl-C may have ended it before the wait noticed
     except Cancelled:
         sleep(_TO_END)  # it got the signal, too
+        shell.position.is_done = process.poll() == 0  # then a script is resumed behind it
         process.kill()
         shell.console.say("")  # the terminal shows ^C
         raise
@@ -155,19 +156,19 @@ def _run_script(shell: Shell, path: str) -> bool:
     return goes_on
 
 
-@_command("bail on|off", offline=True, sets=True)
+@_command("bail on|off", offline=True)
 def _bail(shell: Shell, flag: str) -> None:
     """Choose whether a script stops at an error."""
     shell.options.keeps_going = not on_off(flag)
 
 
-@_command("parameter init|list|set|unset|clear [NAME] [VALUE]", sets=True)
+@_command("parameter init|list|set|unset|clear [NAME] [VALUE]")
 def _parameter(shell: Shell, action: str, *rest: str) -> None:
     """Give values to the parameters in statements.
 
-    `set` gives the parameter NAME a value. NAME begins with one of the signs : @ $ ?. VALUE is evaluated as SQL, or
-    taken as text if that fails. `unset` removes one parameter, `clear` removes all, and `list` shows them. `init` does
-    nothing, and is there for scripts that were written for sqlite3.
+    `set` gives the parameter NAME a value. NAME begins with one of the signs : @ $ ?. VALUE is evaluated as SQL, and
+    may use other parameters. If it is not SQL, it is taken as text. `unset` removes one parameter, `clear` removes all,
+    and `list` shows them. `init` does nothing, and is there for scripts that were written for sqlite3.
 
     Examples:
       .parameter set :id 7

@@ -51,10 +51,10 @@ def find_psql(line: str) -> tuple[DotCommandSpec, list[str]]:
     return command, command.words("".join(rest))
 
 
-def _command(names: str, arguments: str = "", offline: bool = False, sets: bool = False) -> Callable[[Action], Action]:
+def _command(names: str, arguments: str = "", offline: bool = False) -> Callable[[Action], Action]:
     def declare(action: Action) -> Action:
         for name in names.split():
-            _COMMANDS[name] = PsqlCommand(f"\\{name} {arguments}", "", action, offline=offline, sets=sets)
+            _COMMANDS[name] = PsqlCommand(f"\\{name} {arguments}", "", action, offline=offline)
         return action
 
     return declare
@@ -87,7 +87,7 @@ def _help(shell: Shell, *words: str) -> None:
         raise InterfaceError(f"there is no help on {topic!r}", advice=advice) from None
 
 
-@_command("c connect", "[DATABASE]", sets=True)
+@_command("c connect", "[DATABASE]")
 def _connect(shell: Shell, database: str = "-") -> None:
     if "=" in database or "://" in database:
         raise InterfaceError(r"\c takes no connection string, only a database", advice=".connect takes an address.")
@@ -164,12 +164,12 @@ def _describe(shell: Shell, pattern: str = "") -> None:
 # Input and output.
 
 
-@_command("i include", "FILE", sets=True)
+@_command("i include", "FILE")
 def _include(shell: Shell, file: str) -> bool:
     return _dot("read", shell, path_of(file))
 
 
-@_command("ir include_relative", "FILE", sets=True)
+@_command("ir include_relative", "FILE")
 def _include_relative(shell: Shell, file: str) -> bool:
     path = path_of(file)
     if path != "-" and not path.startswith("|") and not shell.script.startswith("|"):
@@ -177,7 +177,7 @@ def _include_relative(shell: Shell, file: str) -> bool:
     return _dot("read", shell, path)
 
 
-@_command("o out", "[FILE]", sets=True)
+@_command("o out", "[FILE]")
 def _output(shell: Shell, file: str = "") -> None:
     _dot("output", shell, "--", path_of(file))
 
@@ -258,7 +258,7 @@ def _tell(shell: Shell, message: str) -> None:
         shell.console.notice(message)
 
 
-@_command("timing", "[on|off]", sets=True)
+@_command("timing", "[on|off]")
 def _timing(shell: Shell, flag: str = "") -> None:
     shell.options.timer = on_off(flag) if flag else not shell.options.timer
     message = f"timing is {on_or_off(shell.options.timer)}"
@@ -267,7 +267,7 @@ def _timing(shell: Shell, flag: str = "") -> None:
     _tell(shell, message)
 
 
-@_command("x", "[on|off|auto]", sets=True)
+@_command("x", "[on|off|auto]")
 def _expanded(shell: Shell, flag: str = "") -> None:
     console, settings = shell.console, shell.console.settings
     was_on = settings.mode == "vertical"
@@ -286,7 +286,7 @@ def _expanded(shell: Shell, flag: str = "") -> None:
     _tell(shell, f"expanded display is {state}")
 
 
-@_command("set", "[NAME] [VALUE...]", sets=True)
+@_command("set", "[NAME] [VALUE...]")
 def _set(shell: Shell, name: str = "", *value: str) -> None:
     if not name:
         _dot("show", shell)
@@ -299,12 +299,12 @@ def _set(shell: Shell, name: str = "", *value: str) -> None:
         )
 
 
-@_command("unset", "NAME", sets=True)
+@_command("unset", "NAME")
 def _unset(shell: Shell, name: str) -> None:
     _set(shell, name, "off")
 
 
-@_command("pset", "[NAME] [VALUE]", sets=True)
+@_command("pset", "[NAME] [VALUE]")
 def _pset(shell: Shell, *words: str) -> None:
     match words:
         case []:
