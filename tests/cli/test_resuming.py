@@ -87,6 +87,11 @@ def test_a_command_that_is_not_listed_cannot_be_resumed(job, new_command):
     job.check_refusal(job.stop(f".new\n{LOST}"), 2, ".new at line 1")
 
 
+def test_a_command_that_runs_statements_which_the_list_does_not_expect_cannot_be_resumed(job, monkeypatch):
+    monkeypatch.setitem(COMMANDS, "show", DotCommandSpec("show", "Also", lambda shell: shell.run("SELECT 1")))
+    job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot be counted again")
+
+
 # What is resumed.
 
 

@@ -54,6 +54,7 @@ class Resuming:
         self._withheld: dict[int, str] = {}  # numbers that are wrong for reasons that the text does not show
         self._gone_past: dict[int, str] = {}  # those that become wrong as soon as the input changes anything more
         self._has_failed = False
+        self._entered_at = 0  # the last item that is listed as running others
 
     @property
     def is_in_file(self) -> bool:
@@ -64,6 +65,9 @@ class Resuming:
 
     def enter(self, source: Source) -> None:
         """A script begins, perhaps inside another one."""
+        ledger = self._ledger
+        if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
+            ledger.obstruct(f"the command at {ledger.where()} has run statements that cannot be counted again")
         self._sources.append(source)
 
     def leave(self) -> None:
@@ -131,6 +135,8 @@ class Resuming:
         from ...sql.resuming.shell_lines import replaces_file
 
         ledger = self._ledger
+        if use.nested is not None:
+            self._entered_at = ledger.number
         for path in use.files:
             self._fingerprints.setdefault(os.path.abspath(path), _fingerprint(path))
         if use.pipe and not replaces_file(use.pipe):
