@@ -107,6 +107,7 @@ def for_a_script(error: Error, how_to_go_on: str) -> Error:
     if error.asks_for_rollback:  # which only a user at the prompt can type
         error = error.amended(advice=RUN_AGAIN)
     if how_to_go_on:
-        # On a line of its own, because the advice may end with a command.
-        error = error.amended(advice=f"{error.advice}\n  {how_to_go_on}".lstrip())
+        # It continues the advice on how to finish a dot-command. Other advice may end with a command to copy.
+        separator = " " if error.stays else "\n  "
+        error = error.amended(advice=f"{error.advice}{separator}{how_to_go_on}".lstrip())
     return error

@@ -14,7 +14,7 @@ from dqshell.commands.framework.dot_command import DotCommandSpec
 from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.commands.prompt.psql import _COMMANDS as PSQL_COMMANDS
 from dqshell.commands.sql.resumable import ENTRIES
-from tests.driver.simulated import CTRL_C, LEADERSHIP_LOST, NOT_LEADER
+from tests.driver.simulated import CRASH, CTRL_C, LEADERSHIP_LOST, NOT_LEADER
 from tests.facts import Facts
 from tests.interrupt import Interrupt
 
@@ -144,6 +144,11 @@ def test_the_guard_of_foreign_keys_knows_of_a_copy_that_was_skipped(job):
     error = job.stop(f"{copy}{LOST}DROP TABLE p;\n")
     done = job.run("--resume-from", str(error["resume_from"]))
     assert (done.code, job.sim.sqlite.execute("SELECT id FROM c").fetchall()) == (7, [(1,)]), done
+
+
+def test_a_script_is_resumed_at_a_phrase_of_mysql_whose_translation_has_failed(job):
+    error = job.stop("INSERT INTO t VALUES (1);\nDESCRIBE t;\n", at="pragma_table_info", fault=CRASH)
+    assert job.resume(error).stdout.startswith("a|")
 
 
 def test_a_script_is_resumed_inside_a_saved_query(job):

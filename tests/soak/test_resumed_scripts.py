@@ -23,7 +23,7 @@ def test_a_disturbed_script_ends_like_an_undisturbed_one_or_is_refused(fresh_clu
 
 
 def test_the_random_scripts_have_every_command():
-    texts = [text for seed in range(1000) for text in RandomScript(Random(seed), "node:1").files.values()]
+    texts = [text for seed in range(1000) for text in RandomScript(Random(seed), "node.invalid:1").files.values()]
     first_words = {line.split()[0].removeprefix(".") for text in texts for line in text.splitlines()}
     commands = {command.name for command in [*COMMANDS.values(), *PSQL_COMMANDS.values()]}
     assert commands - first_words == LEFT_OUT.keys()

@@ -327,7 +327,11 @@ class Interpreter:
 
     def _after_error(self, item: Item, error: Error, place: Place, behind: Sequence[Item]) -> bool:
         """Run the item as a command of another shell, or else report its error. Returns whether to go on."""
-        if lines := self._translate_foreign(item, error):
+        try:
+            lines = self._translate_foreign(item, error)
+        except Error as failure:  # the translation asks the server, too
+            lines, error = "", failure
+        if lines:
             self.recent.forget(item.text)
             return self._run_instead(lines)
         if self._one_transaction is not None and self._one_transaction.failed_at is not None:
