@@ -89,7 +89,8 @@ class Failover:
                 sent = send(stream, data, timeout)
                 select.select([stream._socket], [], [], _ANSWER_SECONDS)
             if self._kind != FAILOVER:
-                with socket.socketpair()[0] as ended:
+                ended, peer = socket.socketpair()
+                with ended, peer:
                     os.dup2(ended.fileno(), stream._socket.fileno())
                 stream._quickack = False
             leader = leader_of(self._cluster)
