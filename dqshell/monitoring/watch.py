@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
+from copy import copy
 from math import inf
 from time import gmtime, localtime, monotonic, strftime, time
 from typing import TypeVar
@@ -16,6 +17,8 @@ from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import Node, View
 from ..cluster.status.observer import Observer
 from ..cluster.status.target import Target
+from ..driver import Listener
+from ..driver.routing.cluster_identity import another_cluster, same_cluster
 from ..output.console import Console, safe
 from ..system.deadline import Deadline
 from ..system.interrupts import wait
@@ -55,7 +58,7 @@ def watch(console: Console, target: Target, interval: float, command: str | None
         if command is not None:
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
-        watcher = _Watcher(stack.enter_context(reusing_connections(target, lifetime=inf)), console)
+        watcher = _Watcher(stack.enter_context(reusing_connections(target, lifetime=inf)), console, notice)
         picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
         screen = None
         if is_screen:
@@ -81,28 +84,28 @@ def watch(console: Console, target: Target, interval: float, command: str | None
 
 
 class _Watcher:
-    """Looks at a cluster for as long as it exists. A watch must outlast a recovery, after which a node that was kept
-    alone cannot always be told from a new one."""
+    """Looks at a cluster for as long as it exists, and then at the one that takes its place. `notice` says so."""
 
-    def __init__(self, target: Target, console: Console) -> None:
-        self._target = target
+    def __init__(self, target: Target, console: Listener, notice: Callable[[str], object]) -> None:
+        self._target = copy(target)
+        self._target.cluster = target.cluster.copy(same_cluster_only=False)  # a prompt's session must not move with it
         self._console = console
-        self._observer = Observer(target, console)
+        self._notice = notice
+        self._observer = Observer(self._target, console)
 
     def glance(self, seconds: float) -> View:
-        """The cluster; or the one at the named servers, if ours has no quorum and one of them has left it."""
+        cluster = self._target.cluster
         view = self._observer.glance(seconds)
-        servers = self._target.cluster.servers
-        has_left = any(node.is_stranger and node.address in servers for node in view.nodes)
-        if view.majority_answers or not has_left:
-            return view
-        target = self._target.anew()
-        observer = Observer(target, self._console)
-        other = observer.glance(seconds)
-        if not target.cluster.members:  # no leader is confirmed, or the servers are of several clusters
-            return view
-        self._target, self._observer = target, observer
-        return other
+        before = cluster.members  # it has followed the members, unless the view is that of a successor
+        # After a recovery, a first node that was kept alone looks like a new cluster. A watch must outlast that.
+        if view.authority is None and any(node.is_stranger and node.address in cluster.servers for node in view.nodes):
+            named = Observer(self._target.anew(), self._console).glance(seconds)
+            view = named if named.leader_is_confirmed else view
+        leader = view.leader
+        if before and leader is not None and view.leader_is_confirmed and not same_cluster(before, leader.members):
+            self._notice(another_cluster(leader.address, before, leader.members))
+            cluster.follow(leader.members)
+        return view
 
 
 def _show_as_lines(console: Console, events: Iterable[ClusterEvent]) -> None:

@@ -19,6 +19,7 @@ from ..render.settings import Settings
 from ..render.values import sanitize
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
+from ..system.shell_command import GIVEN
 from .report import Place, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words, fitted
 
@@ -99,6 +100,7 @@ class Console(Listener):
         """From now on, the results are those of this session."""
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
+        GIVEN.values["known_cluster"] = session.cluster
 
     # Results.
 

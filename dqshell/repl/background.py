@@ -218,7 +218,7 @@ class SessionKeeper:
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
         if nobody_there or self._leaderless == 2:  # one look may fall into an election
-            problem = "no node answers" if nobody_there else "no node leads the cluster now"
+            problem = view.no_members if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 problem = unreached.message
             lines = [f"  {node.address}: {node.error or node.said}" for node in view.nodes]

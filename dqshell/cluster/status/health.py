@@ -8,6 +8,7 @@ from itertools import zip_longest
 from ...driver import SPARE, STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
+from ...driver.routing.cluster_identity import keys
 from ...driver.routing.no_leader import ELECTION, nobody_elected
 from ...system.shell_command import shell_command
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
@@ -259,6 +260,12 @@ def nobody_leads(view: View, seconds: float) -> str:
 
 def for_a_majority(view: View) -> str:
     """How to get a majority of the voters back."""
+    if successor := next((node for node in view.voters if node.is_stranger and _keeps_a_member(node, view)), None):
+        # A recovery from a removed node would lose all that was written since.
+        return (
+            f"first check whether the nodes that answer were removed, and the cluster goes on at {successor.address}: "
+            f"`{shell_command('dqshell', 'health', '-s', successor.address)}`"
+        )
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
     remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
     spares = [node.address for node in view.nodes if node.role == SPARE]
@@ -267,6 +274,12 @@ def for_a_majority(view: View) -> str:
     from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     return f"form a new cluster, because too many voters have lost their data: {how_to_recover(remaining, spares)}"
+
+
+def _keeps_a_member(stranger: Node, view: View) -> bool:
+    """Whether it has a leader, and lists one of our members. Then it may be our cluster, and our list may be old."""
+    ours = {(node.id, node.address) for node in view.nodes}
+    return bool(stranger.named_leader) and not ours.isdisjoint(keys(stranger.members))
 
 
 def about_expiry(days: float) -> str:

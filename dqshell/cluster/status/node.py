@@ -18,6 +18,7 @@ from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.no_leader import how_to_reach, only_unlisted, otherwise, out_of_reach
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader, Unavailable
+from ...wording import listed
 from .naming import SELF, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
 from .this_machine import configured_address, is_on_this_machine
@@ -248,6 +249,8 @@ class View:
     @property
     def no_members(self) -> str:
         """Why no node has a list of members."""
+        if strangers := [node.address for node in self.nodes if node.is_stranger]:
+            return f"no member answers; another cluster has taken over {listed(strangers)}"
         is_any_online = any(node.is_online for node in self.nodes)
         return "no node that answers belongs to a cluster" if is_any_online else "no node answers"
 

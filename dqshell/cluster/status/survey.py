@@ -53,7 +53,8 @@ def _lacks_majority(view: View) -> bool:
 def _check_that_one_is_meant(view: View, target: Target) -> None:
     """Raise Refused if nodes of two clusters were named. The first may still list a node that was recovered alone; that
     node counts only if it was named, too."""
-    meant = {node.named_leader for node in view.nodes if node.address in target.cluster.servers}
+    named = [node for node in view.nodes if node.address in target.cluster.servers]
+    meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}
     leading = leaders(view)
     if any(node.address in meant and not node.is_leader for node in leading):
         choices = " or ".join(shell_command("-s", node.address) for node in leading)

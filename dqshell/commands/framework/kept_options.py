@@ -90,6 +90,8 @@ def _is_profile(name: str | None) -> bool:
 def _way_to_cluster(given: Mapping[str, Any]) -> dict[str, Any]:
     way = {option: given.get(option) for option in _TO_CLUSTER}
     text, connected = way["servers"] or "", given.get("connected")
+    if (known := given.get("known_cluster")) and known.has_lost_server:  # another cluster may have its address now
+        connected = ",".join(known.addresses)
     if text.startswith(servers.SCHEME):
         way["servers"] = _shown_dsn(text, connected)
     elif connected:

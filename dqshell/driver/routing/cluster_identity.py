@@ -13,7 +13,7 @@ from ...wire.messages import ServerInfo
 
 MemberKey = tuple[int, str]
 
-_FIRST_ID_OF_GO_DQLITE = 0x2DC171858C3155BE
+_FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
 _MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand
 
 
@@ -25,31 +25,48 @@ def keys(members: Iterable[ServerInfo]) -> set[MemberKey]:
 def same_cluster(known: Iterable[ServerInfo], listed: Iterable[ServerInfo]) -> bool:
     """Whether `listed` are the members of the cluster that had the `known` ones.
 
-    They are if no member is missing. Otherwise, at least half must remain, and be `distinctive`.
+    They are if no member is missing. Otherwise at least half must remain, and that must be no coincidence.
     """
-    before = keys(known)
-    remaining = before & keys(listed)
+    before, now = keys(known), keys(listed)
+    remaining = before & now
     if remaining == before:
         return bool(before)
-    return 2 * len(remaining) >= len(before) and distinctive(remaining)
+    return 2 * len(remaining) >= len(before) and (len(remaining) > 1 or _descends_from(before, now))
+
+
+def descends_from(known: Iterable[ServerInfo], listed: Iterable[ServerInfo]) -> bool:
+    """Whether `listed` members have belonged to the `known` cluster, however few they are.
+
+    If it is not the same cluster, most members were replaced, or it is a recovered part. The rest may still be running.
+    """
+    return _descends_from(keys(known), keys(listed))
+
+
+def _descends_from(before: set[MemberKey], now: set[MemberKey]) -> bool:
+    has_only_shrunk = now <= before and not all(map(_is_first_node, now))
+    return has_only_shrunk or any(map(_is_generated, before & now))
+
+
+def means_another_node(members: Collection[ServerInfo], address: str, listed: Collection[ServerInfo]) -> bool:
+    """Whether one of these members has this address, but the node there has another id, and lists no other one."""
+    common_addresses = {member.address for member in members} & {member.address for member in listed}
+    return common_addresses == {address} and keys(members).isdisjoint(keys(listed))
 
 
 def distinctive(members: Collection[MemberKey]) -> bool:
     """Whether these members tell their cluster from a new one, whose first node has one of their addresses."""
-    return len(members) > 1 or any(map(_is_generated, members))
+    return len(members) > 1 or not all(map(_is_first_node, members))
 
 
-def descends_from(known: Iterable[ServerInfo], listed: Iterable[ServerInfo]) -> bool:
-    """Whether a `listed` member has certainly belonged to the `known` cluster.
-
-    If it is not the same cluster, most members were replaced, or it is a recovered part. The rest may still be running.
-    """
-    return any(map(_is_generated, keys(known) & keys(listed)))
+def _is_first_node(member: MemberKey) -> bool:
+    """Whether it has an id with which a node makes a cluster of itself."""
+    id, _ = member
+    return id in _FIRST_IDS
 
 
 def _is_generated(member: MemberKey) -> bool:
     id, _ = member
-    return id >= _MIN_GENERATED_ID and id != _FIRST_ID_OF_GO_DQLITE
+    return id >= _MIN_GENERATED_ID and id not in _FIRST_IDS
 
 
 def another_cluster(node: str, before: Iterable[ServerInfo], now: Iterable[ServerInfo]) -> str:

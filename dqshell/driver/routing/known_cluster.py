@@ -4,7 +4,8 @@ At first, the cluster is that of the servers which the user has named. Once a le
 the place of those servers. The search for the leader and the probes of all nodes both sort by this table:
 
     a node                                            is
-    that was named, if no members are known yet       one of ours, unless a cluster.yaml has another id for it
+    that was named, if no members are known yet       one of ours, unless a cluster.yaml or another named server
+                                                      means a different node at its address
     that lists the same cluster as one of ours does   one of ours; so an old list can lead to the present one
     with any other list                               a stranger. Nothing is sent to it, or to the members that it lists
     without a list                                    neither: it is new, or a spare that has never got any data
@@ -13,11 +14,16 @@ the place of those servers. The search for the leader and the probes of all node
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from copy import copy
+from typing import TYPE_CHECKING
 
 from ...errors import Refused
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
-from .cluster_identity import another_cluster, descends_from, same_cluster
+from .cluster_identity import another_cluster, descends_from, keys, means_another_node, same_cluster
+
+if TYPE_CHECKING:
+    from .witness import Witness
 
 
 class KnownCluster:
@@ -27,6 +33,8 @@ class KnownCluster:
     members            as its leader listed them last; none before the first contact
     listed             the servers by their ids, as far as the user's cluster.yaml has them
     same_cluster_only  never go on with a cluster that has taken its place (see Census.successor)
+    has_lost_server    a named server has left
+    witness            tells a first node that is left alone from a new cluster; see witness.py
 
     Threads may share it, because its lists are replaced, and never changed.
     """
@@ -43,6 +51,8 @@ class KnownCluster:
         self.members = list(members)
         self.listed = listed or {}
         self.same_cluster_only = same_cluster_only
+        self.has_lost_server = False
+        self.witness: Witness | None = None
 
     @property
     def addresses(self) -> list[str]:
@@ -50,7 +60,9 @@ class KnownCluster:
         return list(dict.fromkeys([*(member.address for member in self.members), *self.servers]))
 
     def copy(self, *, same_cluster_only: bool) -> KnownCluster:
-        return KnownCluster(self.servers, self.members, listed=self.listed, same_cluster_only=same_cluster_only)
+        other = copy(self)
+        other.same_cluster_only = same_cluster_only
+        return other
 
     def follow(self, members: Sequence[ServerInfo], strangers: Collection[str] = ()) -> None:
         """Take note of the members that the leader lists now.
@@ -59,6 +71,7 @@ class KnownCluster:
         """
         staying = {member.address for member in members}.difference(strangers)
         given_up = {member.address for member in self.members} - staying
+        self.has_lost_server |= not given_up.isdisjoint(self.servers)
         self.servers = [server for server in self.servers if server not in given_up]
         self.members = list(members)
 
@@ -82,6 +95,7 @@ class Census:
         self._listed = [ServerInfo(id, at, VOTER) for id, at in cluster.listed.items() if at in self._trusted_servers]
         self._lists: dict[str, list[ServerInfo]] = {}
         self._has_leader: dict[str, bool] = {}  # for each node whose last answer had a list
+        self._witnessed = ""  # the address of a node that is the same process as one of our members
         self.own: dict[str, list[ServerInfo]] = {}
         self.strangers: dict[str, list[ServerInfo]] = {}
         self.has_moved = False
@@ -96,9 +110,13 @@ class Census:
         if members != self._lists.get(address):
             self._lists[address] = members
             self._sort()
+            witness = self._cluster.witness
+            if address in self.strangers and witness is not None and witness.address == address and witness.answers():
+                self._witnessed = address
+                self._sort()
 
     def _sort(self) -> None:
-        own = {address for address in self._lists if self._is_as_named(address)}
+        own = {address for address in self._lists if address == self._witnessed or self._is_as_named(address)}
         trusted = [self._known, *(self._lists[address] for address in own)]
         while trusted:
             members = trusted.pop()
@@ -110,11 +128,14 @@ class Census:
         self.strangers = {address: listed for address, listed in self._lists.items() if address not in own}
 
     def _is_as_named(self, address: str) -> bool:
-        """Whether it is a named server that does not contradict the id with which it was named."""
+        """Whether it is a named server, and not a different node than the other named sources mean at its address."""
         if address not in self._trusted_servers:
             return False
-        named = {member.id for member in self._listed if member.address == address}
-        return not named or all(member.id in named for member in self._lists[address] if member.address == address)
+        listed = self._lists[address]
+        if any(member.address == address for member in self._listed):
+            return same_cluster(self._listed, listed)
+        others = (members for server, members in self._lists.items() if server in self._trusted_servers)
+        return not any(means_another_node(members, address, listed) for members in others)
 
     @property
     def in_other_clusters(self) -> list[str]:
@@ -139,16 +160,19 @@ class Census:
         """A node of the cluster that has taken the place of ours, if there is one. Ask once all nodes were heard.
 
         That is a cluster which descends from ours, or one that was rebuilt at a named address. There is none while
-        another of our members answers.
+        one of our members answers that it does not have.
         """
         trusted = [self._known, *self.own.values()]
-        answering = self.answering.intersection(member.address for members in trusted for member in members)
+        known = keys(member for members in trusted for member in members)
+        answering = self.answering.intersection(address for _, address in known)
         voters = {member.address for member in self.members if member.role == VOTER}
         for address in self.in_other_clusters:
             listed = self.strangers[address]
-            addresses = {member.address for member in listed}
-            if answering <= addresses and any(descends_from(members, listed) for members in trusted):
+            kept = {at for _, at in known & keys(listed)}
+            # If it has a member of ours that answers with an old list, that is one of its spares.
+            if answering <= kept and (answering or any(descends_from(members, listed) for members in trusted)):
                 return address
+            addresses = {member.address for member in listed}
             # A voter that is only silent may come back.
             all_are_replaced = not self.answering and voters <= addresses.union(self.in_other_clusters)
             if all_are_replaced and address in self._cluster.servers:
@@ -169,8 +193,7 @@ class Census:
         """The error for a search that has found only the cluster of this stranger."""
         return Refused(
             another_cluster(stranger, self.members, self.strangers[stranger]),
-            advice="Nothing was sent to it. If it is the cluster that you want, connect anew, with "
-            f"{shell_command('-s', stranger)}.",
+            advice=f"Nothing was sent to it. {go_to(stranger)}",
         )
 
     def agrees_with(self, members: Sequence[ServerInfo]) -> bool:
@@ -185,3 +208,9 @@ class Census:
         """
         if self._cluster.members is self._known_at_first and not (self.has_moved and self._known_at_first):
             self._cluster.follow(members, self.in_other_clusters)
+
+
+def go_to(stranger: str) -> str:
+    """The advice for a user who may mean the cluster of this node."""
+    option = shell_command("-s", stranger)
+    return f"If you mean that cluster, connect to it anew: with {option}, or at the prompt with `.connect {stranger}`."

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from ...errors import (
     ConnectionDropped,
@@ -31,12 +32,15 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
 from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
-from .cluster_identity import another_cluster
+from .cluster_identity import another_cluster, distinctive, keys
 from .known_cluster import KnownCluster
 from .leader import Search
 from .network import Limits, Listener, Network
 from .remembered_members import remember, search_with_others
 from .stale_reads import Vote, Voters
+
+if TYPE_CHECKING:
+    from .witness import Witness
 
 _log = Logger(__name__)
 
@@ -89,6 +93,7 @@ class Link:
         self.address: str | None = None
         self.settings: dict[tuple[str, str], Statement] = {}  # by schema and name
         self._has_several_servers = len(known.servers) > 1
+        self._witness: Witness | None = None  # the one that this link has made
         self._has_members_since = 0.0  # when they were listed, by the monotonic clock
         self._asked: set[str] = set()  # strangers that belong to this cluster, or to none
         self._database = database
@@ -127,6 +132,8 @@ class Link:
         """Close the connection. `quietly`: we chose to, so the user hears about it only if another node leads
         afterwards."""
         self._forget_voters()
+        if quietly:
+            self._end_witness()
         if self.connection is None:
             return
         self.connection.close()
@@ -199,6 +206,23 @@ class Link:
             self.cluster.follow(members)
             self.members = members
             remember(self.network, self.cluster.servers, connection.address, members)
+        self._keep_witness(connection.address)
+
+    def _keep_witness(self, connected: str) -> None:
+        """Keep a connection to the first node, for as long as the connected one is the only other member."""
+        others = [member for member in self.members if member.address != connected]
+        first = others[0].address if len(others) == 1 and not distinctive(keys(others)) else None
+        if self._witness is not None and (self._witness.address != first or self._witness.is_lost):
+            self._end_witness()
+        if first is not None and self._witness is None:
+            from .witness import Witness  # few clusters have two members
+
+            self._witness = self.cluster.witness = Witness(first, self.members, self.network)
+
+    def _end_witness(self) -> None:
+        if self._witness is not None:
+            self._witness.close()
+            self._witness = self.cluster.witness = None
 
     # While a statement is running.
 
@@ -299,10 +323,13 @@ class Link:
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, monotonic()
         known = {address, *(member.address for member in members)} | self._asked
+        if not search.census.has_moved:
+            known.update(cluster.listed.values())  # a cluster.yaml means its members, and no others at their addresses
         self.strangers = []
         if self._has_several_servers:  # a single one has led to this cluster, whatever its address is
             self.strangers = [server for server in cluster.servers if server not in known]
         remember(self.network, cluster.servers, address, members, search.census)
+        self._keep_witness(address)
         self.listener.joined(members)
 
     def _search(self, spent: float) -> Connection:

@@ -10,7 +10,7 @@ from ...errors import Error, Refused
 from ...system.shell_command import shell_command
 from ...system.threads import ask_all
 from ...wire.messages import VOTER, Cluster, Leader, ServerInfo
-from .cluster_identity import same_cluster
+from .cluster_identity import keys, same_cluster
 from .network import Network
 
 
@@ -44,8 +44,10 @@ def _is_of_another_cluster(
     """A removed node keeps its old list, but no leader is elected with that."""
     if not answer.members:
         return False
+    if keys(answer.members).isdisjoint(keys(members)):
+        return True
     if answer.leader == leader:
-        return not same_cluster(answer.members, members)  # behind a tunnel, another node may have that address
+        return False
     if answer.leader:
         # After a recovery, `leader` may be alone while the others still list it.
         is_listed = any(member.address == answer.address for member in answer.members)

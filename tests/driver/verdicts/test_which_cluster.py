@@ -1,11 +1,13 @@
 """A statement reaches only the cluster that was named, whatever has become of its members and their addresses."""
 
-from contextlib import closing
+from contextlib import closing, nullcontext
 
 import pytest
 
+from dqshell.cluster.status.health import for_a_majority
 from dqshell.cluster.status.lookup import look_at_all
 from dqshell.cluster.status.target import Target
+from dqshell.commands.framework.kept_options import missing_options
 from dqshell.driver import Limits, Listener, Session
 from dqshell.driver.routing import link
 from dqshell.driver.routing.cluster_cache import Remembered
@@ -15,6 +17,7 @@ from dqshell.driver.routing.known_cluster import KnownCluster
 from dqshell.errors import NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
 from tests.driver.landscape import Landscape, address, members
+from tests.driver.nodes import wait_until
 from tests.driver.simulated import Told
 from tests.facts import Facts
 
@@ -59,13 +62,16 @@ def view_of(target):
         ("A b", "A", False, False),
         ("A b", "A b'", False, False),
         ("1a 2b", "1a", False, False),
+        ("1a 2b", "2b", True, True),
+        ("1a 2b", "1x 2b", False, False),
+        ("1a 2b 3c", "2b", False, True),
         ("A b c", "A", False, False),
         ("A b c", "A b' c'", False, False),
         ("A b c", "b", False, True),
         ("A b c", "c d e", False, True),
         ("A b c", "B", False, False),
         ("1a 2b 3c", "1d 2e 3f", False, False),
-        ("1a 2b 3c 4d 5e", "1a 2b", False, False),
+        ("1a 2b 3c 4d 5e", "1a 2b", False, True),
         ("", "A", False, False),
     ],
 )
@@ -264,15 +270,81 @@ def test_a_command_that_removes_the_last_other_member_still_knows_the_first_node
     assert view_of(target).leader.address == address("a")
 
 
-def test_a_watch_stays_during_an_election_and_goes_on_after_a_recovery(land):
-    land.run("1a 2b 3c", "b")
-    watcher = _Watcher(Target([address(letter) for letter in "abc"], land.network), Listener())
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_a_session_on_the_other_member_knows_the_first_node_alone_if_that_has_kept_running(land, is_rebuilt):
+    land.run("A b", "b")
+    with session_on(land, "b", same_cluster_only=True) as session:
+        session.run(INSERT)
+        wait_until(session.cluster.witness.answers, "the session has no connection to the first node")
+        land.kill("b")
+        land.run("A", "a", is_decoy=is_rebuilt)
+        assert (view_of(Target.of(session)).leader is None) is is_rebuilt
+        with pytest.raises(Refused) if is_rebuilt else nullcontext():
+            session.run(INSERT)
+    assert (len(land.ours.rows), land.decoy.requests) == (1 if is_rebuilt else 2, [])
+
+
+def test_a_node_that_may_have_been_removed_is_no_reason_for_a_recovery(land):
+    land.run("A b", at="b")
+    land.run("A", "a")
+    advice = for_a_majority(view_of(Target([address("b")], land.network)))
+    assert (advice, "recover" in advice) == (Facts("removed", f"-s {address('a')}"), False)
+    with pytest.raises(NoLeader) as caught:
+        write(land, "b")
+    assert caught.value.advice == Facts("removed", f".connect {address('a')}")
+
+
+def test_a_spare_leads_to_a_cluster_that_lists_it_although_all_others_were_replaced(land):
+    land.run("1a 2b 3c", at="c")
+    land.run("4a 5b 3c", "a", at="ab")
+    assert write(land, "c") == "a"
+
+
+@pytest.mark.parametrize("servers", ["abd", "dab"])
+def test_a_named_decoy_gets_no_write_while_a_named_member_means_another_node_there(land, servers):
+    land.run("A b c d", at="b")
+    land.run("D", "d", is_decoy=True)
+    with pytest.raises((NoLeader, Refused)):
+        write(land, servers)
+    view = view_of(Target([address(letter) for letter in servers], land.network))
+    assert (view.leader, land.decoy.rows) == (None, [])
+
+
+def test_a_cluster_yaml_does_not_lead_to_a_new_cluster_at_the_address_of_its_first_node(land):
+    listed = {one.id: one.address for one in members("A b c")}
+    land.run("b c d", "b")
+    land.run("A", "a", is_decoy=True)
+    assert write(land, KnownCluster(listed.values(), listed=listed)) == "b"
+    land.kill("bcd")
+    with pytest.raises(Refused, match="ANOTHER"):
+        write(land, KnownCluster(listed.values(), listed=listed))
+    assert land.decoy.requests == []
+
+
+def test_suggested_commands_no_longer_name_a_server_that_has_left():
+    cluster = KnownCluster([address("a")], members("A b"))
+    given = {"servers": address("a"), "known_cluster": cluster}
+    assert missing_options(given, ["nodes"]) == ["-s", address("a")]
+    cluster.follow(members("b c"))
+    assert missing_options(given, ["nodes"]) == ["-s", f"{address('b')},{address('c')}"]
+
+
+@pytest.mark.parametrize("kept", ["1a", "2b"])
+def test_a_watch_stays_while_a_member_answers_and_then_goes_on_with_a_recovered_node(land, kept):
+    notices, letter = [], kept[1]
+    land.run("1a 2b 3c", "c")
+    watcher = _Watcher(Target([address(one) for one in "abc"], land.network), Listener(), notices.append)
     watcher.glance(1.0)
-    land.run("1a 2b 3c")
-    land.run("1a", "a", is_decoy=True)
-    assert watcher.glance(1.0).leader is None
-    land.kill("bc")
-    assert watcher.glance(1.0).leader.address == address("a")
+    land.kill("ab")
+    land.run("1a 2b 3c", at="c")
+    land.run(kept, letter)
+    assert (watcher.glance(1.0).leader, notices) == (None, [])
+    land.kill("c")
+    assert watcher.glance(1.0).leader.address == address(letter)
+    land.run(f"{kept} 4d 5e", letter)
+    watcher.glance(1.0)
+    land.run("1a 2b 3c", at="c")
+    assert (watcher.glance(1.0).leader.address, notices) == (address(letter), [Facts("ANOTHER cluster")])
 
 
 class TestRememberedMembers:

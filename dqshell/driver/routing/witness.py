@@ -1,0 +1,65 @@
+"""Recognize the first node of a cluster of two when the other member has been removed.
+
+Its list of members is then that of any new cluster at its address. But only the same process answers on a connection
+from before. So a session on the other member keeps one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from threading import Lock
+
+from ...errors import DatabaseError, Error
+from ...system.threads import start_thread
+from ...wire.messages import ServerInfo
+from ..node.connection import Connection
+from .network import Network
+
+_ANSWER_SECONDS = 1.0
+
+
+class Witness:
+    """A connection to the member at `address`, which is made in the background. Threads may share it."""
+
+    def __init__(self, address: str, members: Sequence[ServerInfo], network: Network) -> None:
+        self.address = address
+        self._lock = Lock()
+        self._connection: Connection | None = None
+        self._is_closed = False
+        with suppress(Error):  # no thread is left
+            start_thread(self._connect, (members, network))
+
+    def _connect(self, members: Sequence[ServerInfo], network: Network) -> None:
+        try:
+            connection = network.connect_to_member(self.address, members, _ANSWER_SECONDS)
+        except Error:
+            self._is_closed = True
+            return
+        with self._lock:
+            self._connection = connection
+        if self._is_closed:
+            self.close()
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the connection could not be made, or has ended."""
+        with self._lock:
+            return self._is_closed or (self._connection is not None and not self._connection.is_valid())
+
+    def answers(self) -> bool:
+        """Whether the process that was that member still runs."""
+        with self._lock:
+            if self._connection is None or not self._connection.is_valid():
+                return False
+            try:
+                self._connection.leader()
+            except DatabaseError:
+                return False
+            return True
+
+    def close(self) -> None:
+        self._is_closed = True
+        with self._lock:
+            if self._connection is not None:
+                self._connection.close()
