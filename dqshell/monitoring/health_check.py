@@ -9,6 +9,9 @@ from ..cluster.leadership.quorum_check import check_all, in_turn
 from ..cluster.leadership.transfer import consequence
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.planning import drain_records
+from ..cluster.planning.approval import Approval
+from ..cluster.planning.plan import Plan, TransferStep
+from ..cluster.planning.second_look import under_approval
 from ..cluster.readiness.write_probe import prove_write
 from ..cluster.status.application_health import ApplicationFindings
 from ..cluster.status.application_members import add_states
@@ -21,6 +24,7 @@ from ..cluster.status.observer import Observer
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
+from ..output.question import confirm_plan
 from .context import Context
 from .examination import add_local_causes, examine
 from .local_node import add_local_faults
@@ -130,12 +134,21 @@ def _prove(context: Context, view: View) -> Findings:
     assert view.leader is not None
     console, target = context.console, context.target
     policy = context.policy()
-    next_leaders = in_turn(drain_records.marked(policy.members(view)))
-    if next_leaders:
-        what_then = consequence(view.leader.address, target.network)
-        console.confirm(f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}")
+    members = drain_records.marked(policy.members(view))
+    next_leaders = in_turn(members)
+    ids = {member.address: member.id for member in members}
+    steps = [TransferStep(ids[address], address, ids[view.leader.address]) for address in next_leaders]
+    approval = Approval(Plan(members, steps), was_asked=console.will_ask)
     with reusing_connections(target) as reusing:
-        proof = check_all([view.leader.address, *next_leaders], reusing, console, policy)
+        if next_leaders:
+            what_then = consequence(view.leader.address, target.network)
+            question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
+            view = confirm_plan(question, approval, view, console, reusing, policy)
+        assert view.leader is not None
+        # If the first leader has lost the leadership meanwhile, nobody has approved to give it back.
+        voters = list(dict.fromkeys([view.leader.address, *next_leaders]))
+        with under_approval(approval, reusing, console, policy):
+            proof = check_all(voters, reusing, console, policy)
     if proof.has_moved:
         context.leadership_moved()
     return proof

@@ -18,12 +18,13 @@ from ...errors import (
 from ...system.deadline import Deadline
 from ...system.interrupts import sleep
 from ...system.log import Logger
+from ..planning.approval import Lapsed
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
-from ..status.findings import Findings, StoppedAnswering
+from ..planning.second_look import look_again
+from ..status.findings import Findings, NotAnswering, StoppedAnswering
 from ..status.kept_connections import borrow
 from ..status.node import View
-from ..status.observer import Observer
 from ..status.quorum import Member
 from ..status.target import Target
 from . import transfer
@@ -43,7 +44,7 @@ _SLOW = 500.0  # milliseconds that a transfer may take on a busy machine
 
 
 class LeadershipRound:
-    """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader.
+    """Moves the leadership, and adds what it sees to `findings`. Its methods raise NoLeader and Lapsed.
 
     `leaving`: the address of a node that must give up the leadership in any case.
 
@@ -79,6 +80,8 @@ class LeadershipRound:
         deadline = Deadline(self._target.wait)
         tried: set[str] = set()
         self._look()
+        if self._policy.approval is not None:
+            self._policy.approval.begin_transfers()
         while not self.is_given_up:
             waiting = [one for one in wanted() if one not in findings.heard and one not in findings.failed]
             if not waiting:
@@ -119,13 +122,26 @@ class LeadershipRound:
         elif better:
             self._listener.notice(f"the leadership stays on {leader.address}: {better[0].address} {better[0].avoided}")
 
+    def note_dead_voters(self, relied_on: Collection[str]) -> None:
+        """A voter that has died takes no leadership, and names no leader. That is no fault of the network."""
+        failed = self.findings.failed
+        for node in self._view.voters:
+            if (
+                node.address not in relied_on
+                or node.error is None
+                or isinstance(failed.get(node.address), StoppedAnswering)
+            ):
+                continue
+            if node.address in failed or any(node.address not in heard for heard in self.findings.heard.values()):
+                failed[node.address] = NotAnswering(node.error.message)
+
     def _members(self) -> list[Member]:
         return [one.changed(latency=self._latencies.get(one.address)) for one in self._policy.members(self._view)]
 
     def _look(self) -> None:
         """Note who leads, and who names that node."""
         findings = self.findings
-        view = self._view = Observer(self._target, self._listener, self._policy.awaited).look_with_leader()
+        view = self._view = look_again(self._target, self._listener, self._policy)
         assert view.leader is not None
         leader = view.leader.address
         for node in view.nodes:
@@ -156,7 +172,7 @@ class LeadershipRound:
                 policy=self._policy,
                 one_election=True,
             )
-        except (Abandoned, Interrupted, NoLeader):
+        except (Abandoned, Interrupted, NoLeader, Lapsed):
             raise
         except Withheld as error:
             _log.info("quorum check: the leader might come to harm, so it keeps the leadership")

@@ -29,6 +29,7 @@ from ...driver import VOTER, Listener
 from ...errors import Refused
 from ...system.log import Logger
 from ...wording import joined, listed
+from ..planning.approval import Lapsed
 from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import AssignStep, Members, Plan, TransferStep
 from ..planning.policy import Policy
@@ -51,6 +52,8 @@ class QuorumCheckStep(TransferStep):
     findings   what the check has shown, once it has run
     failure    why it failed or was withheld, if so
     """
+
+    is_check = True
 
     def __init__(
         self,
@@ -179,7 +182,16 @@ def _better_than_last(group: Members, members: Members) -> Member | None:
 
 
 def check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
-    """Carry out the step, and say what it has proven. Raises Refused if it fails; Withheld; NoLeader."""
+    """Carry out the step, and say what it has proven. Raises Refused if it fails; Withheld; Lapsed; NoLeader."""
+    try:
+        return _check_without(step, target, listener, policy)
+    except Lapsed as error:
+        if not step.findings.leaders:
+            raise
+        raise error.amended(detail="the quorum check had begun, so another node may lead now") from None
+
+
+def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
     findings = step.findings
     is_in_series = step.earlier is not None
     rest = LONG_REST if is_in_series else SHORT_REST
@@ -187,6 +199,7 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     leadership.pass_around(lambda: _best_group(step))
     if _has_succeeded(step):
         leadership.end_on_best(_best_group(step), by_class=not is_in_series)
+    leadership.note_dead_voters([one.address for one in step.candidates])
     if _has_succeeded(step):  # still, after that move
         _log.info("the quorum check without %s has passed", step.node.address)
         for address in findings.failed:
@@ -260,11 +273,12 @@ def in_turn(members: Members) -> list[str]:
 
 
 def check_all(voters: Sequence[str], target: Target, listener: Listener, policy: Policy | None = None) -> Findings:
-    """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader."""
+    """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader, Lapsed."""
     leadership = LeadershipRound(Findings(), target, listener, policy or Policy())
     leadership.pass_around(lambda: voters)
     if withheld := leadership.withheld:
         listener.caveat(f"it is not proven that all voters can commit: {withheld.message}. {withheld.advice}")
     if not leadership.is_given_up:
         leadership.end_on_best(voters)
+    leadership.note_dead_voters(voters)
     return leadership.findings

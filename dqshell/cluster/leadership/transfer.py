@@ -24,9 +24,9 @@ from ...system.log import Logger
 from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
+from ..planning.second_look import look_again
 from ..status.findings import CHECK_THE_NETWORK
 from ..status.node import Node, View
-from ..status.observer import Observer
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
 from .old_leader import Withheld
@@ -243,9 +243,11 @@ class _Move:
 
     def _next_to_try(self, view: View) -> Node | None:
         if not self._anywhere:
-            return view.find(self._plan.next_leader.address)
+            return next((node for node in view.voters if node.id == self._plan.next_leader.id), None)
         best = best_leader(self._policy.members(view), self._unfit)
-        return None if best is None else view.find(best.address)
+        if best is None or (best.drained and best.id != self._plan.next_leader.id):  # no plan has shown that one
+            return None
+        return view.find(best.address)
 
     def _report_retry(self, problem: Error, next_leader: Node) -> None:
         what = problem.message
@@ -279,4 +281,4 @@ class _Move:
         return partly_done(error, Partial(f"move the leadership to {leader}"))
 
     def _look(self) -> View:
-        return Observer(self._target, self._listener, self._policy.awaited).look_with_leader()
+        return look_again(self._target, self._listener, self._policy)

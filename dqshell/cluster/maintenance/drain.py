@@ -14,9 +14,10 @@ from time import time
 from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
 from ...system.log import Logger
 from ...wording import ago
-from ..membership.administrator import Administrator, still_present
+from ..membership.administrator import Administrator
 from ..planning import drain_records
-from ..planning import plan as plans
+from ..planning.approval import Lapsed
+from ..planning.differences import OF_ANSWERING, Change
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
@@ -63,9 +64,10 @@ def drain(
         record = _record(plan, node)  # before anything else, because every change must be reversible
         try:
             _mark(admin, node, marker)
-            _check_for_other_drains(admin, plan, node)
+            admin.survey()
             if gate is not None:
                 gate(admin, node)
+            admin.approval_of(plan).check(admin.view)
         except BaseException:
             take_back()
             raise
@@ -106,20 +108,6 @@ def _mark(admin: Administrator, node: Member, marker: DrainMarker) -> None:
         raise Refused(f"not done: {node.address} was {present}", advice="Wait until that maintenance has ended.")
 
 
-def _check_for_other_drains(admin: Administrator, plan: Plan, node: Member) -> None:
-    """Raise Refused if the cluster is no longer as the plan has assumed, unless forced."""
-    _, members = admin.members()
-    now = plans.drain(members, still_present(members, node.id, node.address))
-    has_more_dangers = len(now.dangers) > len(plan.dangers)
-    tolerates_less = Standing(now.meanwhile).tolerates < Standing(plan.meanwhile).tolerates
-    if not admin.force and (_others_drained(now) != _others_drained(plan) or has_more_dangers or tolerates_less):
-        raise Refused(
-            f"not done: drain {node.address}: another node was drained or undrained in the meantime, or the cluster "
-            "now tolerates fewer failures",
-            advice="The cluster has changed since this was planned. Check the nodes, then try again.",
-        )
-
-
 def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
     """Raises Error if the node must not go down, unless forced.
 
@@ -134,6 +122,7 @@ def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
         raise Error(message, advice="Check the nodes.") from None
     drained_before = _others_drained(plan)
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
+    dangers += _changes_since_last_step(admin, plan)
     if dangers and not admin.force:
         raise Error(
             f"{node.address} is drained, but must not go down: somebody has changed the cluster in the meantime: "
@@ -141,6 +130,16 @@ def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
             advice="Check the nodes.",
         )
     return Drained(admin.is_proven and not dangers, Standing(members))
+
+
+def _changes_since_last_step(admin: Administrator, plan: Plan) -> list[str]:
+    """A proof holds only for the voters for which it was made, and a drained node must not lead."""
+    approval = admin.approval_of(plan)
+    try:
+        approval.check(admin.view, ignored=(*OF_ANSWERING, Change.DRAINED))
+    except Lapsed as error:
+        return list(map(str, approval.lapsed_by)) or [error.reason]
+    return []
 
 
 def _others_drained(plan: Plan) -> list[int]:

@@ -50,16 +50,9 @@ def check_once_marked(admin: Administrator, node: Member) -> None:
         raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
         return
-    planned_for = _positions(admin)
     _wait_for_heartbeats(admin, node)
     admin.survey()
     check_the_others(admin, node)
-    if _positions(admin) != planned_for:
-        raise _refusal(node, "the roles or the leader have just changed", "Try again.")
-
-
-def _positions(admin: Administrator) -> list[tuple[int, int, bool]]:
-    return [(member.id, member.role, member.leads) for member in admin.view.members()]
 
 
 def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:

@@ -100,6 +100,12 @@ class Undrain:
         return plan
 
     @property
+    def while_marked(self) -> plans.Plan:
+        """The plan for the members as they are now, before the node's drain marker is taken away."""
+        node = self.node.changed(drained=self.marker is not None, marker=self.marker)
+        return plans.Plan([node if one.id == node.id else one for one in self.members], self.plan.steps)
+
+    @property
     def may_lag(self) -> bool:
         """Whether only a test write can show that the node has caught up. A spare gets no data at all."""
         return not self.has_caught_up and self.role != SPARE

@@ -10,6 +10,7 @@ from ...driver.node.restart_marker import set_weight
 from ...errors import Cancelled, DatabaseError, Error, Outcome, Refused
 from ...system.log import Logger
 from ..planning import drain_records
+from ..planning.approval import Approval
 from ..planning.plan import Plan
 from ..planning.policy import Policy
 from ..status.drain_marker import DrainMarker, read_marker, this_user
@@ -30,6 +31,7 @@ class Administrator:
     view       the latest look at the cluster
     done       descriptions of all changes so far, as they were planned
     taken      the steps of plans, as they were really done
+    approval   that of the latest plan; None before the first one
     is_proven  False if a node is given up although no quorum check has shown that the other voters can commit
     """
 
@@ -41,6 +43,7 @@ class Administrator:
         self.view = View([])
         self.done: list[str] = []
         self.taken: list[str] = []
+        self.approval: Approval | None = None
         self.is_proven = True
 
     def survey(self, patient: bool = False) -> View:
@@ -93,10 +96,23 @@ class Administrator:
         except DatabaseError:
             return None
 
+    def approval_of(self, plan: Plan) -> Approval:
+        """The approval that this plan was given. One about which nobody was asked counts as approved as it is."""
+        if self.approval is None or self.approval.plan is not plan:
+            self.approval = Approval(plan, force=self.force)
+        return self.approval
+
     def perform(self, plan: Plan) -> None:
         """Carry out a plan. Raises as `change.carry_out` does."""
+        approval = self.approval_of(plan)
         if not carry_out(
-            plan, self.target, self.listener, force=self.force, policy=self.policy, note=self.taken.append
+            plan,
+            self.target,
+            self.listener,
+            force=self.force,
+            policy=self.policy,
+            approval=approval,
+            note=self.taken.append,
         ):
             self.is_proven = False
         self.done += map(str, plan.steps)

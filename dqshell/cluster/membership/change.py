@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from time import monotonic
 
 from ...driver import VOTER, Listener
@@ -13,13 +14,14 @@ from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import Withheld
 from ..leadership.quorum_check import QuorumCheckStep, check_without
+from ..planning.approval import TRY_AGAIN, Approval, Lapsed
 from ..planning.choice import best_leader
 from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
 from ..planning.policy import Policy
+from ..planning.second_look import look_again, under_approval
 from ..status.findings import CHECK_THE_NETWORK
 from ..status.node import View
 from ..status.observer import Observer
-from ..status.quorum import Standing
 from ..status.target import Target
 from .member_change import MemberChange
 
@@ -33,30 +35,35 @@ def carry_out(
     *,
     force: bool = False,
     policy: Policy | None = None,
+    approval: Approval | None = None,
     note: Callable[[str], object] = ignore,
 ) -> bool:
     """Do all steps. Each may take `target.patience` seconds, or longer if nodes that were asked in time take longer to
     answer. The listener hears about each step. Returns False if a quorum check was withheld, or failed under `force`.
     `note` gets each step as it was really done, because another node than the planned one may take the leadership.
 
-    Raises Refused before the first step if it has become dangerous (unless `force`), and PartlyDone before a later one;
+    Raises Refused before the first step if the `approval` of the plan has lapsed, and PartlyDone before a later one;
     OperationalError if the leader rejected a request; TimedOut; NoLeader; OutcomeUnknown if the result of a step cannot
     be found out.
     """
     everyone = target.reached_through([*(member.address for member in plan.before), *target.addresses])
-    runner = _StepRunner(everyone, listener, policy or Policy(), force)
+    policy = policy or Policy()
+    approval = approval or Approval(plan, force=force)
+    runner = _StepRunner(everyone, listener, policy, approval, force)
     texts = [str(step) for step in plan.steps]
-    for number, (step, members_after) in enumerate(zip(plan.steps, plan.states[1:], strict=True)):
+    for number, step in enumerate(plan.steps):
         _log.info("step %d of %d: %s", number + 1, len(texts), step)
         begun = monotonic()
         try:
-            result = runner.run(step, Standing(members_after))
+            with under_approval(approval, everyone, listener, policy):
+                result = runner.run(step)
         except (Error, Cancelled) as error:
             _log.info("step %d has failed: %s", number + 1, type(error).__name__)
             if number == 0:
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
         _log.info("step %d is done: %s", number + 1, result)
+        approval.advance_to(number + 1)
         note(result)
         listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
@@ -73,15 +80,16 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
 class _StepRunner:
     """Carries out the steps of one plan. `is_proven`: False once a quorum check has not passed."""
 
-    def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool) -> None:
+    def __init__(self, target: Target, listener: Listener, policy: Policy, approval: Approval, force: bool) -> None:
         self._target = target
         self._listener = listener
         self._policy = policy
+        self._approval = approval
         self._force = force
         self.is_proven = True
 
-    def run(self, step: AssignStep | AddStep | TransferStep, planned: Standing) -> str:
-        """Returns what was done. `planned`: the expected state of the cluster afterwards."""
+    def run(self, step: AssignStep | AddStep | TransferStep) -> str:
+        """Returns what was done."""
         if isinstance(step, QuorumCheckStep):
             return self._check_quorum(step)
         if isinstance(step, TransferStep):
@@ -89,13 +97,22 @@ class _StepRunner:
             return str(step) if leader == step.address else f"{leader} leads"
         if isinstance(step, AssignStep) and step.role != VOTER:
             self._free_from_leadership(step)
-        expected = None if self._force else planned
-        MemberChange(step, self._target, self._listener, expected, self._policy.awaited).carry_out()
+        check = partial(self._check_before_request, step)
+        MemberChange(step, self._target, self._listener, check, self._policy.awaited).carry_out()
         return str(step)
+
+    def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:
+        """Raises Lapsed."""
+        self._approval.check(view)
+        assert view.leader is not None
+        if isinstance(step, AssignStep) and step.role != VOTER and view.leader.id == step.id and not self._force:
+            raise Lapsed(f"not done: {step}: {joined(*step.dangers(view.members()))}", advice=TRY_AGAIN)
 
     def _check_quorum(self, step: QuorumCheckStep) -> str:
         try:
             return check_without(step, self._target, self._listener, self._policy)
+        except Lapsed:
+            raise
         except Withheld as error:
             if self._policy.needs_proof:
                 raise error.amended(advice=f"{error.advice} --no-proof goes on without the check.") from None
@@ -120,6 +137,7 @@ class _StepRunner:
             what_then = transfer.consequence(step.address, self._target.network)
             self._listener.notice(f"{step.address} leads now, so first: {first}; {what_then}")
             self._move_leadership(first)
+            self._approval.end_transfers()
 
     def _move_leadership(self, step: TransferStep) -> str:
         """Move the leadership, if the node still has it. Returns the address of the leader afterwards."""
@@ -127,6 +145,7 @@ class _StepRunner:
         assert view.leader is not None
         if view.leader.id != step.source:
             return view.leader.address
+        self._approval.begin_transfers()
         # If the planned node has failed since, any other voter will do.
         is_able = any(one.id == step.id and one.role == VOTER and one.online for one in view.members())
         planned = transfer.plan(view, step.address if is_able else None, policy=self._policy)
@@ -152,7 +171,7 @@ class _StepRunner:
         """Give the leadership back, and raise Refused, if the new leader has a majority only with the old one."""
         assert before.leader is not None
         old = before.leader.address
-        view = self._look()
+        view = Observer(self._target, self._listener, self._policy.awaited).look_with_leader()
         followed = {member.address for member in before.members() if member.online}
         deaf = [node.address for node in view.cut_off if node.address in followed]
         following = [node for node in view.voters if node.named_leader == leader and node.address != old]
@@ -167,4 +186,4 @@ class _StepRunner:
         raise error.amended(detail=f"{old} leads again")
 
     def _look(self) -> View:
-        return Observer(self._target, self._listener, self._policy.awaited).look_with_leader()
+        return look_again(self._target, self._listener, self._policy)

@@ -6,7 +6,7 @@ effect, and it is sent again only if not. The list of a leader that a majority o
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from ...driver import VOTER, Connection, Listener
 from ...driver.quirks.releases import REFUSES_LARGE_MESSAGES, identify
@@ -31,7 +31,6 @@ from ..planning.plan import AddStep, AssignStep
 from ..status.kept_connections import borrow
 from ..status.node import Node, View
 from ..status.observer import Observer
-from ..status.quorum import Standing
 from ..status.survey import roles_of
 from ..status.target import Target
 
@@ -57,7 +56,7 @@ _REFUSALS = frozenset(
 class MemberChange:
     """One step in progress.
 
-    `planned`: the expected state of the cluster after it; None if that does not matter. `awaited`: see Observer.
+    `check` gets the look before each request, and raises Refused if that must not be sent. `awaited`: see Observer.
 
     What is known about the requests so far decides how a failure is reported:
 
@@ -72,13 +71,13 @@ class MemberChange:
         step: AssignStep | AddStep,
         target: Target,
         listener: Listener,
-        planned: Standing | None,
+        check: Callable[[View], None] | None,
         awaited: Collection[str] = (),
     ) -> None:
         self._step = step
         self._target = target
         self._listener = listener
-        self._planned = planned
+        self._check = check
         self._observer = Observer(target, listener, awaited)
         self._accepted = False
         self._doubt: OutcomeUnknown | None = None
@@ -134,21 +133,15 @@ class MemberChange:
         return self._step.is_done(roles_of(view.leader.members)) and len(listing) >= view.quorum
 
     def _check_safety(self, view: View) -> None:
-        """Check whether the step is still safe. Somebody else may have changed the cluster, or a node may have died."""
-        if self._planned is None:
+        """Somebody else may have changed the cluster, or a node may have died."""
+        if self._check is None:
             return
-        dangers = self._step.dangers(view.members())
-        now = Standing(view.members())
-        after = Standing(self._step.applied(view.members()))
-        if after.voters < now.voters and after.tolerates < self._planned.tolerates:
-            dangers.append(f"that would tolerate fewer failures than planned: {after}")
-        if dangers and self._may_happen:
-            raise self._unknown(f"not retried, because {'; '.join(dangers)}")
-        if dangers:
-            raise Refused(
-                f"not done: {self._step}: {'; '.join(dangers)}",
-                advice="The cluster has changed since this was planned. Check the nodes, then try again.",
-            )
+        try:
+            self._check(view)
+        except Refused as error:
+            if not self._may_happen:
+                raise
+            raise self._unknown("not retried", error.advice).amended(detail=error.reason) from None
 
     def _request(self, view: View) -> None:
         """Send the request to the leader, and note the answer."""

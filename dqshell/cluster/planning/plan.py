@@ -1,14 +1,14 @@
 """Plan changes of the membership before anything is done, with pure functions over plain data.
 
 A plan is a list of steps. Each step knows how it changes the members, and what would be dangerous about it in a given
-state. So the plan can be checked at each step in advance, and again before each step while it is carried out.
+state. So the plan can be checked at each step in advance, and again while it is carried out (see approval.py).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...wording import listed, plural
@@ -106,6 +106,7 @@ class TransferStep:
     address: str
     source: int
     is_optional: bool = False
+    is_check: ClassVar[bool] = False  # see QuorumCheckStep
 
     def __str__(self) -> str:
         return f"move the leadership to {self.address}"

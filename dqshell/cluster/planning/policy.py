@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from ...driver import Listener
 from ...driver.routing.cluster_cache import Databases
 from ..status.naming import SELF, named_by
 from ..status.node import Node, View
 from ..status.quorum import NOT_PREFERRED, Member
+
+if TYPE_CHECKING:
+    from .approval import Approval
 
 FORMER_LEADER = "has led since its restart, and on dqlite 1.18.2 must not lead again"
 
@@ -27,6 +31,7 @@ class Policy:
     needs_proof     refuse a change if its quorum check is withheld to spare the leader
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
+    approval        that of the plan which is being carried out; see second_look.py
     """
 
     preferred: Sequence[str] = ()
@@ -38,6 +43,7 @@ class Policy:
     awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)
     needs_proof: bool = False
+    approval: Approval | None = None
     _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the application for names takes a query
 
     def members(self, view: View) -> list[Member]:

@@ -19,10 +19,14 @@ def likely_causes(voter: str) -> str:
     )
 
 
-class StoppedAnswering(Error):
-    """A node has given up the leadership, and has not answered since."""
+class NotAnswering(Error):
+    """A voter has stopped answering during the check."""
 
     advice = "Wait until that node answers again, or restart it."
+
+
+class StoppedAnswering(NotAnswering):
+    """A node has given up the leadership, and has not answered since."""
 
 
 @dataclass
@@ -57,6 +61,8 @@ class Findings:
         error = self.failed[address]
         if isinstance(error, StoppedAnswering):
             return f"{address} has not answered since it lost the leadership ({error.reason})"
+        if isinstance(error, NotAnswering):
+            return f"{address} does not answer any more ({error.reason})"
         if isinstance(error, AdministrationFailed):
             return f"{address} could not take the leadership"  # the server's own text adds nothing
         return f"{address} could not take the leadership ({error.reason})"
@@ -72,7 +78,7 @@ class Findings:
 
     def unheard(self) -> list[str]:
         """A sentence for each connection between two leaders that does not work."""
-        pairs = permutations(self.heard, 2)
+        pairs = permutations([one for one in self.heard if not isinstance(self.failed.get(one), NotAnswering)], 2)
         return [
             f"{other} got no messages from the leader {one}" for one, other in pairs if other not in self.heard[one]
         ]

@@ -16,6 +16,7 @@ from ...cluster.maintenance.undrain import Undrain, wait_until_back
 from ...cluster.membership.administrator import still_present
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
+from ...cluster.planning.approval import Scope
 from ...cluster.planning.drain_records import DrainRecord
 from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import AssignStep, Members, Plan
@@ -81,8 +82,8 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
         return _drain_result(operator, node, [*marking, *plan.steps], members, planned, is_proven=False)
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online
-    if plan.steps or (lowers_tolerance and operator.console.environment.interactive):
-        operator.console.confirm(f"Drain {node.address}")
+    asks = plan.steps or (lowers_tolerance and operator.console.environment.interactive)
+    operator.approve(plan, f"Drain {node.address}" if asks else None)
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     text = f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}"
     steps = [*marking, *operator.taken]
@@ -208,14 +209,17 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
         steps = [*back.plan.steps, *unmarking]
         return operator.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
     if back.plan.steps or tested is not None:
-        operator.console.confirm(f"Undrain {node.address}")
+        operator.approve(back.while_marked, f"Undrain {node.address}", Scope(needed=[node.address]))
     back.carry_out(operator, tested, awaits_application=not back.is_early and not operator.force)
     if stopped is not None:
         give_up(stopped, back.is_early)
     if back.record is not None:
         _report_what_is_unknown(operator, back.record, back, database)
     caught_up = back.has_caught_up or None  # otherwise it was not checked
-    return operator.conclude(_result_of(operator, back), members, *unmarking, node=node.address, caught_up=caught_up)
+    planned = None if node.is_managed else back.plan.after
+    return operator.conclude(
+        _result_of(operator, back), members, *unmarking, planned=planned, node=node.address, caught_up=caught_up
+    )
 
 
 def _result_of(operator: Operator, back: Undrain) -> str:

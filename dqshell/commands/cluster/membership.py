@@ -76,7 +76,7 @@ def _assign(operator: Operator, members: Sequence[Member], node: Member, new: in
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
     if not operator.carry_out(plan, question):
         return operator.planned(plan, node=node.address)
-    return operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, node=node.address)
+    return operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=node.address)
 
 
 @click.command(cls=Command, changes=True)
@@ -109,10 +109,15 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
         return _assign(operator, members, there, there.role if role is None else new)
     _check_that_it_is_free(newcomer, view)
     plan = plans.add(members, number, address, new, newcomer.is_online, silent=bool(view.absent([newcomer]).silent))
-    if not operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}"):
+    operator.show_plan(plan)
+    if operator.dry_run:
         return operator.planned(plan, node=address)
+    operator.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}")
+    if newcomer.is_online:
+        newcomer = _look_at_newcomer_again(address, operator)
+    operator.perform(plan)
     _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
-    return operator.conclude(f"{address} is a {ROLE_NAMES[new]}", members, node=address)
+    return operator.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
 
 
 def _look_at(address: str, operator: Operator) -> Node:
@@ -122,6 +127,15 @@ def _look_at(address: str, operator: Operator) -> Node:
         return 0.0 if any(node.address == address for node in heard) else None
 
     return look([address], operator.target.network, wait_rule=once_it_has_answered).find(address)
+
+
+def _look_at_newcomer_again(address: str, operator: Operator) -> Node:
+    """It is no member yet, so the look after the answer has not covered it. Raises Refused."""
+    newcomer = _look_at(address, operator)
+    if not newcomer.is_online:
+        raise Refused(f"not done: {address} does not answer any more", advice="Start it, then try again.")
+    _check_that_it_is_free(newcomer, operator.view)
+    return newcomer
 
 
 def _known_identity(newcomer: Node, view: View) -> int:
@@ -183,7 +197,9 @@ def remove(call: Call, node: str, *, no_proof: bool) -> Result:
     if not operator.carry_out(plan, question):
         return operator.planned(plan, node=leaving.address)
     _forget_drain(operator, leaving)
-    return operator.conclude(f"{leaving.address} is no longer a member", members, node=leaving.address)
+    return operator.conclude(
+        f"{leaving.address} is no longer a member", members, planned=plan.after, node=leaving.address
+    )
 
 
 def _forget_drain(operator: Operator, node: Member) -> None:

@@ -17,7 +17,7 @@ from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
 from ...cluster.planning.known_databases import is_there
-from ...cluster.planning.plan import Members, drain
+from ...cluster.planning.plan import Members, Plan, drain
 from ...cluster.readiness.catch_up import about_test_write
 from ...cluster.status.quorum import Standing
 from ...config.schema import SECONDS
@@ -110,7 +110,9 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
 
 
 def _run(call: Call, operator: Operator, rolling: RollingRestart, before: Members) -> None:
-    operator.console.confirm(_question(rolling))
+    # An application moves roles at any time, and --yes approves whatever steps the nodes' turns will need.
+    is_binding = operator.console.will_ask and operator.target.network.application is None
+    operator.approve(Plan(before, []), _question(rolling), rolling.scope(is_binding))
     try:
         rolling.run()
     except (Error, Cancelled):

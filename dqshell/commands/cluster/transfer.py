@@ -7,8 +7,14 @@ from functools import partial
 import click
 
 from ...cluster.leadership import transfer as moving
+from ...cluster.leadership.handover import TransferPlan
+from ...cluster.planning.approval import TRY_AGAIN
+from ...cluster.planning.plan import Plan, TransferStep
+from ...cluster.planning.second_look import under_approval
 from ...driver import VOTER
+from ...errors import Refused
 from ..framework.call import Call
+from ..framework.operator import Operator
 from ..framework.options import dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
@@ -51,8 +57,17 @@ def transfer(
     if operator.dry_run:
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned)
-    console.confirm(text)
-    leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
+    # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
+    is_bound = voter is not None or console.will_ask
+    step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
+    approval = operator.approve(Plan(before, [step] if is_bound else []), text)
+    plan = _from_present_leader(plan, operator, is_named=voter is not None, is_bound=is_bound)
+    if plan.is_done:
+        now = plan.leader.address
+        return result(f"{now} leads already", steps=[], after=operator.known_members(), leader=now)
+    approval.begin_transfers()
+    with under_approval(approval, target, console, operator.policy):
+        leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
     what = (
         f"no leader for {gap:.0f} ms"
         if gap is not None
@@ -68,3 +83,18 @@ def transfer(
     call.show(moved)  # first, because the session of a prompt may fail to follow
     call.leadership_moved()
     return None
+
+
+def _from_present_leader(shown: TransferPlan, operator: Operator, is_named: bool, is_bound: bool) -> TransferPlan:
+    """The same transfer, by the look after the answer. Raises Refused if --expect-leader no longer holds."""
+    view = operator.view
+    assert view.leader is not None
+    leader = view.leader.address
+    wanted = shown.next_leader.address if is_bound else None
+    if leader != shown.leader.address:
+        if shown.is_guarded:
+            raise Refused(f"{leader} leads, not {shown.leader.address}", advice=TRY_AGAIN)
+        if not is_named:
+            wanted = leader  # any other voter was good enough
+        operator.console.notice(f"{leader} leads now instead of {shown.leader.address}")
+    return moving.plan(view, wanted, expected=leader if shown.is_guarded else None, policy=operator.policy)

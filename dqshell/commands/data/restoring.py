@@ -21,6 +21,7 @@ from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
 from ...import_export.importing.tokens import Tokens
 from ...output.console import Console
+from ...output.question import confirm_for_database
 from ...system import directories
 from ...system.atomic_file import explained
 from ...wording import counted, listed, plural
@@ -56,7 +57,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
             return _result(str(plan), plan, file, dry_run=True)
         # The values in a backup were in a cluster before; those of another file may be a new danger.
         if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
-            console.confirm(str(plan))
+            confirm_for_database(str(plan), console, session)
         members.check_unchanged()
         begun = console.clock()
         plan.prepare()

@@ -13,6 +13,7 @@ from ...driver.sessions.exactly_once.journal import Doubt
 from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ...output.console import Cell
+from ...output.question import confirm_for_database
 from ...system.shell_command import exact_command
 from ...wording import counted
 from ..framework.call import Call
@@ -69,10 +70,11 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
         removed = 0
         if rows:
-            console.confirm(
+            question = (
                 f"this removes {counted(len(rows), 'session')} from {TABLE}; an in-doubt transaction cannot be settled "
                 "without its session"
             )
+            confirm_for_database(question, console, session)
             removed = session.run(f"DELETE FROM main.{TABLE} {where}").rows_affected or 0
     steps = [f"remove {counted(removed, 'session')}"] if removed else []
     before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}

@@ -15,6 +15,8 @@ from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequence
 from ...cluster.leadership.transfer_guards import must_not_lead_again
 from ...cluster.membership.administrator import Administrator, still_present
+from ...cluster.planning.approval import Approval, Scope
+from ...cluster.planning.differences import OF_THE_LIST, differences
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy
@@ -26,6 +28,8 @@ from ...driver import SPARE, VOTER, role_name
 from ...driver.routing.cluster_cache import Databases
 from ...errors import NoLeader, Refused, Unavailable
 from ...output.console import Console
+from ...output.question import confirm_plan
+from ...wording import joined
 from .result import Result, Row
 
 if TYPE_CHECKING:
@@ -129,11 +133,18 @@ class Operator(Administrator):
         else:
             self.console.notice(line)
 
+    def approve(self, plan: Plan, question: str | None, scope: Scope | None = None) -> Approval:
+        """Ask the question, if there is one, and look again. Raises Refused, NoLeader."""
+        was_asked = question is not None and self.console.will_ask
+        self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
+        self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy)
+        return self.approval
+
     def carry_out(self, plan: Plan, question: str) -> bool:
         """Show the plan, ask the question, and perform the plan. Returns False if that was only a dry run."""
         self.show_plan(plan)
         if not self.dry_run:
-            self.console.confirm(question)
+            self.approve(plan, question)
             self.perform(plan)
         return not self.dry_run
 
@@ -141,8 +152,13 @@ class Operator(Administrator):
         """The result of a plan that is not carried out: it has no steps, or this is a dry run."""
         return self.result(*text, steps=plan.steps, before=plan.before, after=plan.after, **fields)
 
-    def conclude(self, what: str, before: Members, *last_steps: str, **fields: object) -> Result:
-        """The result of what was carried out, with the present quorum, even if there is no leader any more."""
+    def conclude(
+        self, what: str, before: Members, *last_steps: str, planned: Members | None = None, **fields: object
+    ) -> Result:
+        """The result of what was carried out, with the present quorum, even if there is no leader any more.
+
+        `planned`: the members that `what` assumes. If the one in the field `node` differs by now, that is added.
+        """
         after = None
         try:
             _, after = self.members()
@@ -151,6 +167,11 @@ class Operator(Administrator):
             if self.has_format:
                 self.console.warning(text)
         else:
+            found = [] if planned is None else differences(planned, after)
+            if undone := [one for one in found if one.address == fields["node"] and one.change in OF_THE_LIST]:
+                what = f"{what}; but since then: {joined(*map(str, undone))}"
+                if self.has_format:
+                    self.console.warning(what)
             text = f"{what}; {Standing(after)}"
         return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 

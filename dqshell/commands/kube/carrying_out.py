@@ -16,6 +16,7 @@ from ...kube.writing.statements import Written, write
 from ...kube.writing.steps import Action, Step
 from ...kube.writing.volumes import Retained, named_volumes
 from ...output.console import Console
+from ...output.question import confirm_for_database
 from ...sql.executor import check_reads
 from ...system.interrupts import sleep
 from ...wording import counted, listed
@@ -47,7 +48,7 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Result
     if not steps:
         call.tell("nothing to do")
     elif not is_dry:
-        console.confirm(_question(plan))
+        confirm_for_database(_question(plan), console, kine.session)
         written = Written()
         plan = _write(call, kine, plan, make_draft, written)
         steps = [one.step for one in written.done]

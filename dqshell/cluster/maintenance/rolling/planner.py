@@ -11,6 +11,8 @@ from ...leadership.quorum_check import QuorumCheckStep
 from ...leadership.transfer_guards import must_not_lead_again
 from ...membership.administrator import Administrator
 from ...planning import drain_records
+from ...planning.approval import Approval, Scope
+from ...planning.differences import Change
 from ...planning.plan import Members, Plan
 from ...readiness.application import wait_until_online
 from ...status.findings import CHECK_THE_NETWORK
@@ -52,6 +54,7 @@ class Planner:
         self, admin: Administrator, members: Members, state: RunState, checks: bool, skips_absent: bool
     ) -> None:
         self._admin = admin
+        self._at_start = Plan(members, [])
         self._state = state
         self._checks = checks
         self._skips_absent = skips_absent
@@ -90,15 +93,14 @@ class Planner:
         if state.turn is None:
             self._wait_for_application()
         members = await_members(self._admin, self.absent)
-        _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         pending = set(state.order)
+        # Roles may have changed since the start, because each drain has a plan of its own.
+        Approval(self._at_start, scope=Scope(named=pending, ignored=[Change.ROLE])).check(self._admin.view)
+        _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         self._notice_other_leader()
         members = self._admin.known_members()
         self._forget_checks_without_new_voters(members)
         by_address = {one.address: one for one in members}
-        for address in pending:
-            if address not in by_address:
-                raise Refused(f"{address} is no longer a member of this cluster")
         self._put_in_order(members, pending)
         node = by_address[state.order[0]]
         if not node.online:

@@ -6,14 +6,16 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from time import monotonic
 
-from ....errors import Cancelled, Error, PartlyDone, Refused
+from ....errors import Cancelled, Error, ExitCode, Refused
 from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....wording import counted, joined
 from ...leadership.quorum_check import QuorumCheckStep, is_needed, not_proven, why_impossible
 from ...membership.administrator import Administrator, still_present
 from ...planning import drain_records
-from ...planning.plan import AssignStep, Members, Plan
+from ...planning.approval import Scope
+from ...planning.differences import OF_ANSWERING, Change
+from ...planning.plan import Members, Plan
 from ...readiness.catch_up import why_unsafe
 from ...status.drain_marker import DrainMarker
 from ...status.quorum import Member
@@ -56,6 +58,15 @@ class RollingRestart:
         self.schedule = self.planner.foresee()
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
 
+    def scope(self, is_schedule_binding: bool) -> Scope:
+        """What the question about this run rests on. That all nodes are in service is checked before each turn."""
+        state = self._state
+        named = [*state.order, *([state.turn.address] if state.turn else [])]
+        ignored = [*OF_ANSWERING, Change.DRAINED]
+        if not is_schedule_binding:
+            ignored.append(Change.ROLE)
+        return Scope(named=named, on_voters=is_schedule_binding, ignored=ignored)
+
     def run(self) -> None:
         """Restart the nodes. Stops at the first error, which then tells what was done."""
         state = self._state
@@ -93,7 +104,7 @@ class RollingRestart:
             self._admin.listener.warning(not_proven(node, why_impossible(plan.before, node)))
         try:
             turn = self._drain(node, plan, report)
-        except (Refused, PartlyDone) as error:
+        except Error as error:
             if not self._may_replan(plan, error):
                 raise
             return  # the node is still the next one
@@ -197,24 +208,23 @@ class RollingRestart:
             try:
                 back.carry_out(self._admin, self._database_for_test_write(back))
                 return back
-            except (Refused, PartlyDone) as error:
+            except Error as error:
                 if not self._may_replan(back.plan, error):
                     raise
 
     def _may_replan(self, plan: Plan, error: Error) -> bool:
-        """Whether to plan again after a step was refused. A program that we do not know may change roles, too.
+        """Whether to plan again, because a role or the leader has changed. Applications do that at any time.
 
         A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes.
         """
-        changes_roles = any(isinstance(step, AssignStep) for step in plan.steps)
-        if not changes_roles or _has_check(plan) or self._replans >= _REPLANS:
+        changes = {one.change for one in self._admin.approval_of(plan).lapsed_by}
+        is_in_doubt = error.exit_code is ExitCode.UNKNOWN
+        if not changes & {Change.ROLE, Change.LEADS} or is_in_doubt or self._replans >= _REPLANS:
             return False
         sleep(_REBALANCE)
         view = self._admin.survey()
         assert view.leader is not None
-        if plan.next_leaders and (view.leader.address != plan.next_leaders[-1] or view.cut_off):
-            return False
-        if plan.next_leaders:
+        if view.leader.address in plan.next_leaders:
             self._state.leader = view.leader.address
         self._replans += 1
         self._admin.listener.notice(f"{error.reason}; planning this again")

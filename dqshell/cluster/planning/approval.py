@@ -1,0 +1,279 @@
+"""Decide whether a plan still holds for the cluster as it is now. An answer approves only what was shown.
+
+The members are compared with those that the plan expects at this step, so our own steps are no difference. Whether a
+difference matters depends on what the plan does with that member:
+
+    any plan                    it is another cluster, or a step has become dangerous
+    a step names the member     it has left, was replaced, or has got or lost a vote. If it is removed: any other role
+    it gets a vote, or leads    it has stopped answering, or was drained
+    the plan gives up a voter   any voter has come or gone, has stopped answering, or was drained
+    the plan drains a node      any other member was drained; or that node leads now, and no step changes that
+
+A person has also approved what the plan did not have. So for them, it matters if the node that is given up answers
+again, or leads now. --force with --yes approves any danger in advance, so then the other voters matter only to a quorum
+check.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+from ...driver import VOTER
+from ...errors import Error, Refused
+from ...wording import joined
+from ..status.node import View
+from ..status.quorum import Member, Standing
+from .differences import OF_ANSWERING, OF_THE_LIST, Change, Difference, differences, signs_of_another_cluster
+from .plan import AddStep, AssignStep, Members, Plan, TransferStep
+
+_CHANGED = "The cluster has changed since this was planned"
+TRY_AGAIN = f"{_CHANGED}. Check the nodes, then try again."
+
+_UNFIT = (Change.DOWN, Change.CUT_OFF, Change.DRAINED)
+
+
+class Lapsed(Refused):
+    """The cluster is no longer as the plan has assumed."""
+
+
+@dataclass(frozen=True)
+class Scope:
+    """What a command rests on that its steps do not show.
+
+    named      the addresses of members that it is about
+    needed     those of members that must also stay in service
+    on_voters  it depends on who the voters are, and on whether a named one leads
+    ignored    the changes that it deals with itself
+    """
+
+    named: Collection[str] = ()
+    needed: Collection[str] = ()
+    on_voters: bool = False
+    ignored: Collection[Change] = ()
+
+
+class Approval:
+    """A plan that may be carried out, and how far that has come.
+
+    was_asked  a person has seen the plan, and has answered
+    scope      what the command rests on beyond the steps
+    lapsed_by  the differences that have ended the approval; empty while it holds
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        *,
+        force: bool = False,
+        was_asked: bool = False,
+        scope: Scope | None = None,
+    ) -> None:
+        self.plan = plan
+        self.lapsed_by: list[Difference] = []
+        self._force = force
+        self._was_asked = was_asked
+        self._scope = scope or Scope()
+        self._leaving = next((one for one in plan.before if one.id == plan.leaves), None)
+        self._position = 0
+        self._is_moving_leadership = False
+
+    def advance_to(self, position: int) -> None:
+        """This many steps are done."""
+        self._position = position
+        self.end_transfers()
+
+    def begin_transfers(self) -> None:
+        """Who leads, answers and follows from now on is what the step finds out, and may be its own effect."""
+        self._is_moving_leadership = True
+
+    def end_transfers(self) -> None:
+        self._is_moving_leadership = False
+
+    def check(self, view: View, ignored: Collection[Change] = ()) -> None:
+        """Raise Lapsed if the cluster differs in a way that matters."""
+        members = _members_of(view)
+        check_same_cluster(self._expected, members)
+        found = [one for one in self._differences(members) if one.change not in ignored]
+        dangers = self._new_dangers(members) if found else []
+        mattering = [one for one in found if self._matters(one, members)]
+        if dangers and not mattering:
+            mattering = [one for one in found if one.change is not Change.LEADS]
+        if mattering:
+            self.lapsed_by = mattering
+            raise Lapsed(f"not done: {self._task}{joined(*map(str, mattering), *dangers)}", advice=TRY_AGAIN)
+
+    def meets_another_drain(self, view: View) -> bool:
+        """Whether this is a drain, and another node has got a drain marker since it was planned."""
+        if self._leaving is None:
+            return False
+        found = self._differences(_members_of(view))
+        return any(one.change is Change.DRAINED and one.address != self._leaving.address for one in found)
+
+    def explained(self, error: Error, view: View) -> Error:
+        """The error of a step that has failed, with what has happened to the members in place of a guessed cause."""
+        if view.authority is None or _has_check(self._steps_left.steps[:1]):
+            return error  # a quorum check tells what it has seen of each voter
+        found = [
+            one
+            for one in differences(self._expected, _members_of(view))
+            if one.change in (*OF_THE_LIST, Change.DOWN)
+            and (one.was_voter or one.address in self._subjects)
+            and not self._is_planned(one)
+        ]
+        if not found:
+            return error
+        advice = "Check the nodes, then try again."
+        if all(one.now is not None and one.now.silent for one in found):  # our own request may keep it busy
+            advice = error.advice
+        return error.amended(advice=f"{_CHANGED}: {joined(*map(str, found))}. {advice}".rstrip())
+
+    @property
+    def _expected(self) -> Members:
+        return self.plan.states[self._position]
+
+    @property
+    def _steps_left(self) -> Plan:
+        return Plan(self._expected, self.plan.steps[self._position :], self.plan.leaves)
+
+    @property
+    def _task(self) -> str:
+        if self._leaving is not None:
+            return f"drain {self._leaving.address}: "
+        last = self.plan.steps[-1:]
+        return f"{last[0]}: " if last and not isinstance(last[0], TransferStep) else ""
+
+    @property
+    def _subjects(self) -> set[str]:
+        """The addresses of the members that the rest of the plan is about."""
+        left = self._steps_left
+        in_steps = {*left.next_leaders, *(step.address for step in left.steps)}
+        return {*self._scope.named, *self._scope.needed, *in_steps, *self._given_up}
+
+    @property
+    def _given_up(self) -> set[str]:
+        """The addresses of the members that are yet to lose their vote, to be removed, or to go down."""
+        voters = {one.address for one in self._expected if one.role == VOTER}
+        steps = [step for step in self._steps_left.steps if isinstance(step, AssignStep) and step.role != VOTER]
+        found = {step.address for step in steps if step.role is None or step.address in voters}
+        return found if self._leaving is None else {*found, self._leaving.address}
+
+    @property
+    def _ignores_dangers(self) -> bool:
+        return self._force and not self._was_asked
+
+    @property
+    def _rests_on_voters(self) -> bool:
+        if self._scope.on_voters or _has_check(self._steps_left.steps):
+            return True
+        voters = {one.address for one in self.plan.before if one.role == VOTER}
+        return bool(voters & self._given_up) and not self._ignores_dangers
+
+    def _differences(self, members: Members) -> list[Difference]:
+        ignored = set(self._scope.ignored)
+        if self._is_moving_leadership:
+            ignored |= {*OF_ANSWERING, Change.LEADS}
+        elif self._force:
+            ignored.add(Change.CUT_OFF)  # as after a quorum check that has failed
+        found = differences(self._expected, members)
+        return [one for one in found if one.change not in ignored and not self._is_planned(one)]
+
+    def _is_planned(self, difference: Difference) -> bool:
+        """Whether it is the result of a step, which an earlier request or somebody else has brought about."""
+        left = self._steps_left
+        if difference.change not in (Change.JOINED, Change.LEFT, Change.ROLE) or left.next_leaders:
+            return False
+        now = None if difference.now is None else (difference.now.id, difference.now.role)
+        states = left.states if self._leaving is None else left.states[:2]  # a drain has a record of its own steps
+        planned = [{one.address: (one.id, one.role) for one in state}.get(difference.address) for state in states]
+        return now in planned
+
+    def _matters(self, difference: Difference, members: Members) -> bool:
+        if difference.change in _UNFIT:
+            return self._needs_in_service(difference)
+        if difference.change is Change.BACK:
+            return self._was_asked and difference.address in self._given_up
+        if difference.change is Change.LEADS:
+            return self._needs_another_transfer(difference.address)
+        return self._changes_the_plan(difference, members)
+
+    def _needs_another_transfer(self, leader: str) -> bool:
+        """Whether the new leader would have to hand over, although the plan has no step for that."""
+        if self._scope.on_voters:
+            return leader in self._scope.named
+        if leader not in self._given_up or self._steps_left.next_leaders:
+            return False
+        # Before a node loses its vote, the leadership is moved in any case, which --yes approves.
+        keeps_vote = any(one.address == leader and one.role == VOTER for one in self.plan.after)
+        return self._was_asked or keeps_vote
+
+    def _needs_in_service(self, difference: Difference) -> bool:
+        address = difference.address
+        if address in self._scope.needed:
+            return True
+        if address in self._given_up or self._ignores_dangers:
+            return False
+        left = self._steps_left
+        if (address, VOTER) in left.new_roles or address in left.next_leaders:
+            return True
+        if difference.change is Change.DRAINED and self._leaving is not None:
+            return True
+        return difference.is_voter and self._rests_on_voters
+
+    def _changes_the_plan(self, difference: Difference, members: Members) -> bool:
+        """For a member that has come, has gone, or has another role."""
+        changes_vote = difference.was_voter != difference.is_voter
+        if changes_vote and self._is_handed_over(difference, members):
+            return False
+        added = [step.id for step in self._steps_left.steps if isinstance(step, AddStep)]
+        if difference.now is not None and difference.now.id in added:
+            return True
+        if difference.address in self._subjects:
+            is_removed = all(one.address != difference.address for one in self.plan.after)
+            return difference.change is not Change.ROLE or changes_vote or is_removed
+        return (difference.was_voter or difference.is_voter) and self._rests_on_voters
+
+    def _is_handed_over(self, difference: Difference, members: Members) -> bool:
+        """Whether an application has given the vote of the drained node to another member, as the plan expects it to.
+        The same voters then make a majority."""
+        leaving = self._leaving
+        if leaving is None or not leaving.is_managed or difference.change is not Change.ROLE:
+            return False
+        if difference.address == leaving.address:
+            return difference.was_voter
+        return difference.is_voter and Standing(members).quorum <= Standing(self._expected).quorum
+
+    def _new_dangers(self, members: Members) -> list[str]:
+        if self._ignores_dangers or self._is_moving_leadership:
+            return []
+        # Only this machine knows of a drained node that has restarted, and a drain has marked its own node by now.
+        drained = {one.id for one in self._expected if one.drained}
+        drained |= {one.id for one in members if one.drained and one.id != self.plan.leaves}
+        now = self._dangers([one.changed(drained=one.id in drained) for one in members])
+        shown = self._dangers(self._expected)
+        return now if len(now) > len(shown) else []
+
+    def _dangers(self, members: Members) -> list[str]:
+        """Those of the remaining changes of the members. The leadership is dealt with when their time has come."""
+        roles = {one.id: one.role for one in members}
+        changes = [step for step in self._steps_left.steps if not isinstance(step, TransferStep)]
+        steps = [step for step in changes if not step.is_done(roles)]
+        return Plan([one.changed(leads=False) for one in members], steps, self.plan.leaves).dangers
+
+
+def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
+    """Raise Lapsed if so many members are gone that these belong to another cluster."""
+    if signs := signs_of_another_cluster(then, now):
+        raise Lapsed(
+            f"not done: the cluster was rebuilt, or has lost most of its members: {joined(*map(str, signs))}",
+            advice=TRY_AGAIN,
+        )
+
+
+def _has_check(steps: Sequence[object]) -> bool:
+    return any(isinstance(step, TransferStep) and step.is_check for step in steps)
+
+
+def _members_of(view: View) -> list[Member]:
+    markers = {node.address: node.drain_marker for node in view.nodes if node.is_drained}
+    return [member.changed(marker=markers.get(member.address)) for member in view.members()]

@@ -1,0 +1,115 @@
+"""Tell how the members of a cluster differ between two looks, with pure functions over plain data."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from ...driver import VOTER, role_name
+from ..status.quorum import Member
+
+
+class Change(Enum):
+    """What has happened to a member."""
+
+    JOINED = auto()
+    LEFT = auto()
+    REPLACED = auto()  # its address belongs to a member with another id
+    ROLE = auto()
+    DOWN = auto()
+    CUT_OFF = auto()
+    BACK = auto()
+    DRAINED = auto()
+    LEADS = auto()
+
+
+OF_THE_LIST = (Change.JOINED, Change.LEFT, Change.REPLACED, Change.ROLE)
+OF_ANSWERING = (Change.DOWN, Change.CUT_OFF, Change.BACK)
+
+
+@dataclass(frozen=True)
+class Difference:
+    """One change at one address. `then` is None for a member that has joined, and `now` for one that has left."""
+
+    change: Change
+    address: str
+    then: Member | None
+    now: Member | None
+
+    @property
+    def was_voter(self) -> bool:
+        return self.then is not None and self.then.role == VOTER
+
+    @property
+    def is_voter(self) -> bool:
+        return self.now is not None and self.now.role == VOTER
+
+    def __str__(self) -> str:
+        if self.now is None:
+            return f"{self.address} is no longer a member"
+        if self.then is None:
+            return f"{self.address} has joined as a {role_name(self.now.role)}"
+        what = {
+            Change.REPLACED: f"is another member now, with the id {self.now.id:x} instead of {self.then.id:x}",
+            Change.ROLE: f"is a {role_name(self.now.role)} now, and was a {role_name(self.then.role)}",
+            Change.DOWN: "has lost its data" if self.now.replaced else "does not answer any more",
+            Change.CUT_OFF: "no longer follows the leader",
+            Change.BACK: "answers again",
+            Change.DRAINED: f"was {self.now.marker or 'drained'}, and may go down",
+            Change.LEADS: "leads now",
+        }
+        return f"{self.address} {what[self.change]}"
+
+
+def differences(then: Sequence[Member], now: Sequence[Member]) -> list[Difference]:
+    """All that has changed. A member that has moved to another address has left, and has joined again."""
+    before = {member.address: member for member in then}
+    after = {member.address: member for member in now}
+    return [
+        Difference(change, address, before.get(address), after.get(address))
+        for address in before | after
+        for change in _changes(before.get(address), after.get(address))
+    ]
+
+
+def _changes(then: Member | None, now: Member | None) -> Iterator[Change]:
+    if then is None:
+        yield Change.JOINED
+    elif now is None:
+        yield Change.LEFT
+    elif now.id != then.id:
+        yield Change.REPLACED
+    else:
+        yield from _changes_of_state(then, now)
+
+
+def _changes_of_state(then: Member, now: Member) -> Iterator[Change]:
+    if now.role != then.role:
+        yield Change.ROLE
+    if then.answers and not now.answers:
+        yield Change.DOWN
+    if then.online and now.cut_off:
+        yield Change.CUT_OFF
+    if now.answers and not then.answers:
+        yield Change.BACK
+    has_other_marker = then.marker is not None and now.marker not in (None, then.marker)
+    if now.drained and (not then.drained or has_other_marker):
+        yield Change.DRAINED
+    if now.leads and not then.leads:
+        yield Change.LEADS
+
+
+def signs_of_another_cluster(then: Sequence[Member], now: Sequence[Member]) -> list[Difference]:
+    """The members that are gone, if they are too many for the moments that a command takes; otherwise none.
+
+    One member that remains proves little, because the first nodes of all clusters have the same id. Stand-bys and
+    spares that were only removed do not count, because a script may remove many at once.
+    """
+    found = [one for one in differences(then, now) if one.change in (Change.LEFT, Change.REPLACED)]
+    remaining = len(then) - len(found)
+    gone = [one for one in found if one.was_voter or one.change is Change.REPLACED]
+    has_replaced = any(one.change is Change.REPLACED for one in gone)
+    if len(gone) > remaining or (len(gone) == remaining and has_replaced):
+        return gone
+    return []

@@ -1,0 +1,80 @@
+"""Look at the cluster again while a change is under way: after the answer, before each step, and after a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
+from ...driver import Connection, Listener, Network
+from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader
+from ...system.deadline import Deadline
+from ..status.kept_connections import forget_connections
+from ..status.node import View
+from ..status.observer import Observer
+from ..status.target import Target
+from .approval import Approval, Lapsed
+from .policy import Policy
+
+_WITHDRAWAL_SECONDS = 3.0  # for a drain that has found ours to take its own marker back
+_POLL_SECONDS = 0.1
+
+
+def look_again(target: Target, listener: Listener, policy: Policy) -> View:
+    """The cluster, with a confirmed leader. Raises Lapsed if `policy.approval` no longer holds; NoLeader."""
+    view = Observer(target, listener, policy.awaited).look_with_leader()
+    approval = policy.approval
+    if approval is None:
+        return view
+    # Of two drains at the same time, the later one stops. Its marker must not stop the earlier one, too.
+    deadline = Deadline(_WITHDRAWAL_SECONDS)
+    while approval.meets_another_drain(view) and deadline.pause(_POLL_SECONDS):
+        view = Observer(target, listener, policy.awaited).look_with_leader()
+    approval.check(view)
+    return view
+
+
+def look_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
+    """The cluster, however long the question has waited. Raises Lapsed, NoLeader."""
+    forget_connections(target.network)
+    everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
+    view = Observer(everyone, listener, policy.awaited).look_with_leader()
+    approval.check(view)
+    return view
+
+
+@contextmanager
+def under_approval(approval: Approval, target: Target, listener: Listener, policy: Policy) -> Iterator[None]:
+    """Let `look_again` check this approval. If the work fails, look at the members before a cause is named."""
+    policy.approval = approval
+    try:
+        yield
+    except (Lapsed, NoLeader, Interrupted, Abandoned):
+        raise
+    except Error as error:
+        raise approval.explained(error, Observer(target, listener, policy.awaited).look()) from None
+    finally:
+        policy.approval = None
+
+
+@contextmanager
+def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
+    """Around a question. Raises Lapsed afterwards if every node has ended meanwhile.
+
+    The members do not show every rebuild: a single node always has the same id, and ids that were chosen by hand
+    repeat. But a node that has kept our connection open is still the same process.
+    """
+    with ExitStack() as stack:
+        witnesses: list[Connection] = []
+        for member in view.members():
+            if member.answers:
+                with suppress(DatabaseError):
+                    connection = stack.enter_context(network.connect(member.address))
+                    connection.leader()
+                    witnesses.append(connection)
+        yield
+        if witnesses and not any(connection.is_valid() for connection in witnesses):
+            raise Lapsed(
+                "not done: every node has closed its connection while the question waited, so the cluster may have "
+                "been restarted or rebuilt",
+                advice="Check the nodes, then try again.",
+            )

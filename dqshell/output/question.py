@@ -1,0 +1,44 @@
+"""Ask before a change, and see that the answer still applies to the cluster for which it was given."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+
+from ..cluster.planning.approval import Approval, check_same_cluster
+from ..cluster.planning.policy import Policy
+from ..cluster.planning.second_look import look_after_answer, noticing_a_rebuild
+from ..cluster.status.lookup import look_at_all
+from ..cluster.status.node import View
+from ..cluster.status.target import Target
+from ..driver import Listener, Session
+from .console import Console
+
+
+def confirm_plan(
+    question: str | None, approval: Approval, view: View, console: Console, target: Target, policy: Policy
+) -> View:
+    """Ask the question, if there is one, about a plan that was made from `view`. Returns the cluster afterwards.
+
+    Raises Refused, also if the approval has lapsed meanwhile; NoLeader.
+    """
+    waits = question is not None and console.will_ask
+    with noticing_a_rebuild(view, target.network) if waits else nullcontext():
+        if question is not None:
+            console.confirm(question)
+        return look_after_answer(approval, target, console, policy)
+
+
+def confirm_for_database(question: str, console: Console, session: Session) -> None:
+    """Ask before a change of the data. Raises Refused, also if the cluster was rebuilt while the question waited.
+
+    Other changes of the members do not matter to the data.
+    """
+    if not console.will_ask:
+        console.confirm(question)
+        return
+    target = Target.of(session)
+    before = look_at_all(Listener(), target, needs_members=False)
+    with noticing_a_rebuild(before, target.network):
+        console.confirm(question)
+        if now := look_at_all(Listener(), target, needs_members=False).members():
+            check_same_cluster(before.members(), now)
