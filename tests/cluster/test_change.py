@@ -271,7 +271,7 @@ def test_what_somebody_else_did_a_moment_ago_is_seen_before_the_order_is_given(f
     plan = plans.assign(members(cluster), first, SPARE)
     with pytest.raises(Refused) as caught:
         carry_out(plan, target_of(cluster, Sabotage(somebody_else, early=True)), Notices())
-    assert caught.value.message == Facts("fewer failures than planned: 2 voters, 2 online")
+    assert caught.value.message == Facts(f"{second.address} is a spare now")
     assert roles(cluster).count("voter") == 3
 
 

@@ -75,6 +75,7 @@ class Approval:
         self._was_asked = was_asked
         self._scope = scope or Scope()
         self._leaving = next((one for one in plan.before if one.id == plan.leaves), None)
+        self._states = plan.states
         self._position = 0
         self._is_moving_leadership = False
 
@@ -130,7 +131,7 @@ class Approval:
 
     @property
     def _expected(self) -> Members:
-        return self.plan.states[self._position]
+        return self._states[self._position]
 
     @property
     def _steps_left(self) -> Plan:
@@ -213,6 +214,8 @@ class Approval:
             return True
         if address in self._given_up or self._ignores_dangers:
             return False
+        if difference.change is Change.DRAINED and all(one.address != address for one in self.plan.before):
+            return False  # a node that we have added may still have the marker from when it was removed
         left = self._steps_left
         if (address, VOTER) in left.new_roles or address in left.next_leaders:
             return True

@@ -8,7 +8,6 @@ from contextlib import ExitStack, contextmanager, suppress
 from ...driver import Connection, Listener, Network
 from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader
 from ...system.deadline import Deadline
-from ..status.kept_connections import forget_connections
 from ..status.node import View
 from ..status.observer import Observer
 from ..status.target import Target
@@ -35,7 +34,6 @@ def look_again(target: Target, listener: Listener, policy: Policy) -> View:
 
 def look_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
     """The cluster, however long the question has waited. Raises Lapsed, NoLeader."""
-    forget_connections(target.network)
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
     view = Observer(everyone, listener, policy.awaited).look_with_leader()
     approval.check(view)

@@ -22,6 +22,7 @@ def own_state(tmp_path, monkeypatch):
 def simulated(sim, monkeypatch):
     world = SimulatedWorld(sim)
     monkeypatch.setattr("dqshell.driver.routing.network.dial", world.dial)
+    monkeypatch.setattr("socket.getaddrinfo", lambda *_, **__: [])  # the nodes have no other names
     for module in "run", "watch":
         monkeypatch.setattr(f"dqshell.cluster.maintenance.rolling.{module}.sleep", sim.clock.sleep)
     return world
