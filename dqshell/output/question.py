@@ -25,7 +25,7 @@ def confirm_plan(
     with noticing_a_rebuild(view, target.network) if waits else nullcontext():
         if question is not None:
             console.confirm(question)
-        return look_after_answer(approval, target, console, policy)
+    return look_after_answer(approval, target, console, policy)
 
 
 def confirm_for_database(question: str, console: Console, session: Session) -> None:
@@ -40,5 +40,5 @@ def confirm_for_database(question: str, console: Console, session: Session) -> N
     before = look_at_all(Listener(), target, needs_members=False)
     with noticing_a_rebuild(before, target.network):
         console.confirm(question)
-        if now := look_at_all(Listener(), target, needs_members=False).members():
-            check_same_cluster(before.members(), now)
+    if now := look_at_all(Listener(), target, needs_members=False).members():
+        check_same_cluster(before.members(), now)

@@ -243,7 +243,7 @@ class _Move:
 
     def _next_to_try(self, view: View) -> Node | None:
         if not self._anywhere:
-            return next((node for node in view.voters if node.id == self._plan.next_leader.id), None)
+            return next((node for node in view.voters if node.address == self._plan.next_leader.address), None)
         best = best_leader(self._policy.members(view), self._unfit)
         if best is None or (best.drained and best.id != self._plan.next_leader.id):  # no plan has shown that one
             return None

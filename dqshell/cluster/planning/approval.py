@@ -182,10 +182,11 @@ class Approval:
     def _is_planned(self, difference: Difference) -> bool:
         """Whether it is the result of a step, which an earlier request or somebody else has brought about."""
         left = self._steps_left
-        if difference.change not in (Change.JOINED, Change.LEFT, Change.ROLE) or left.next_leaders:
+        if difference.change not in (Change.JOINED, Change.LEFT, Change.ROLE):
             return False
         now = None if difference.now is None else (difference.now.id, difference.now.role)
-        states = left.states if self._leaving is None else left.states[:2]  # a drain has a record of its own steps
+        # A later result would make a transfer needless, or would be missing from the record of a drain.
+        states = left.states[:2] if left.next_leaders or self._leaving is not None else left.states
         planned = [{one.address: (one.id, one.role) for one in state}.get(difference.address) for state in states]
         return now in planned
 

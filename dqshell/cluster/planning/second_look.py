@@ -73,6 +73,6 @@ def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
         if witnesses and not any(connection.is_valid() for connection in witnesses):
             raise Lapsed(
                 "not done: every node has closed its connection while the question waited, so the cluster may have "
-                "been restarted or rebuilt",
+                "been stopped, restarted or rebuilt",
                 advice="Check the nodes, then try again.",
             )

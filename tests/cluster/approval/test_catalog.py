@@ -200,7 +200,7 @@ def is_harmless(scene: Scene, letter: str, happening: str, talk: Talk, planned_f
 
 
 def check_that_it_was_approved(scene: Scene, talk: Talk, planned_for: State, at_answer: State, end: State) -> None:
-    shown = {letter: SPARE for letter in re.findall(r"add <(\w)> as a spare", talk.shown)}
+    shown = dict.fromkeys(re.findall(r"add <(\w)> as a spare", talk.shown), SPARE)
     shown |= {letter: ROLE_NAMES.index(role) for letter, role in re.findall(r"make <(\w)> a ([\w-]+)", talk.shown)}
     shown |= dict.fromkeys(re.findall(r"remove <(\w)> from", talk.shown))
     if scene.line.startswith("rolling-restart"):

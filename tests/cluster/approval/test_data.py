@@ -7,8 +7,11 @@ from contextlib import closing
 
 import pytest
 
+from dqshell.driver import Session
 from tests.cluster.approval.person import answer_yes
 from tests.facts import Facts
+from tests.kube.conftest import Running
+from tests.kube.table import thing
 
 
 def run_sql(world, *statements):
@@ -41,3 +44,18 @@ def test_a_restore_goes_on_after_the_leader_was_replaced(real, restore):
     talk = answer_yes(real, restore, lambda: real.replace("A"))
     assert talk.code == 0, talk
     assert run_sql(real) == [("file",)]
+
+
+def test_kube_deletes_nothing_in_a_rebuilt_cluster_that_has_the_same_object(real):
+    def session():
+        return Session([real.addresses["A"]], "db", create=True)
+
+    def create():
+        with session() as opened:
+            Running(opened).put(thing("ConfigMap", "shop/settings"))
+
+    create()
+    talk = answer_yes(real, "kube delete cm settings -n shop --database db", lambda: (real.rebuild(), create()))
+    assert (talk.code, talk.said) == (7, Facts("rebuilt"))
+    with session() as opened:
+        assert opened.run("SELECT count(*) FROM kine WHERE deleted").fetchall() == [(0,)]

@@ -163,6 +163,14 @@ def test_a_rolling_restart_goes_on_only_with_the_members_that_it_began_with(simu
     assert "Restart <C> now" not in talk.said
 
 
+@pytest.mark.parametrize("line", ["remove D", "add F --id ID", "drain A"])
+def test_a_rebuild_stops_a_command_that_has_yes_and_force(simulated, line):
+    talk = answer_yes(simulated, f"{line} --yes --force", on_text=once_after("after: ", simulated.rebuild))
+    state = simulated.state()
+    assert (talk.code, talk.said) == (7, Facts("rebuilt", "<B> is another member now"))
+    assert (state.leader, state.drained, list(state.roles)) == ("A", set(), list("ABCDE"))
+
+
 @pytest.mark.parametrize("line", ["remove D", "transfer B", "drain B", "rolling-restart", "health --prove"])
 def test_a_rebuild_with_the_same_ids_is_noticed(simulated, line):
     before = simulated.state()

@@ -213,13 +213,14 @@ class RollingRestart:
                     raise
 
     def _may_replan(self, plan: Plan, error: Error) -> bool:
-        """Whether to plan again, because a role or the leader has changed. Applications do that at any time.
+        """Whether to plan again, because the members have changed. Applications move roles at any time.
 
-        A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes.
+        A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes. Nor is one
+        after which a node has fallen silent.
         """
         changes = {one.change for one in self._admin.approval_of(plan).lapsed_by}
-        is_in_doubt = error.exit_code is ExitCode.UNKNOWN
-        if not changes & {Change.ROLE, Change.LEADS} or is_in_doubt or self._replans >= _REPLANS:
+        final = {Change.DRAINED, *OF_ANSWERING} if plan.next_leaders else {Change.DRAINED}
+        if not changes or changes & final or error.exit_code is ExitCode.UNKNOWN or self._replans >= _REPLANS:
             return False
         sleep(_REBALANCE)
         view = self._admin.survey()
