@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.cluster.membership.administrator import Administrator
-from dqshell.driver import Connection, Session
-from dqshell.errors import Refused
+from dqshell.driver import STANDBY, VOTER, Connection, Session
 from tests.aftermath.check import check, running_cluster
 from tests.cli.program import Running, within
 from tests.cluster.reboots import Machines, Writer, restart, term_of
@@ -393,9 +392,18 @@ def test_a_change_of_roles_that_an_application_has_disturbed_is_planned_again(
 
     def overtaken(admin: Administrator, plan: Plan) -> None:
         plans.append(plan)
-        if len(plans) % 2 == 1:  # once in the drain, and once in the undrain
-            raise Refused("the cluster has changed")
-        perform(admin, plan)
+        if len(plans) % 2 == 0:  # the first plans of the drain and of the undrain are disturbed
+            perform(admin, plan)
+            return
+        leader = next(one for one in plan.before if one.leads)
+        in_steps = {step.id for step in plan.steps}
+        other = next(one for one in plan.before if one is not leader and one.id not in in_steps)
+        with Connection.connect(leader.address) as application:
+            application.assign(other.id, STANDBY)
+            try:
+                perform(admin, plan)
+            finally:
+                application.assign(other.id, VOTER)
 
     def machine() -> None:
         wait_until(lambda: bool(site.asked), "the command does not run")

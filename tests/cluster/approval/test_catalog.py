@@ -175,8 +175,8 @@ def play(world: World, scene: Scene, letter: str, happening: str, at_prompt: boo
         assert not is_harmless(scene, letter, happening, talk, planned_for, at_answer), talk
         assert ("rebuilt" if happening == "is rebuilt" else f"<{letter}>") in talk.said, talk
         return
-    is_unhealthy = scene.line.startswith("health") and talk.code == 6 and happening in ("is killed", "is drained")
-    assert talk.code == 0 or is_unhealthy, talk
+    is_degraded = len(afterwards.voters) < 3 or happening in ("is killed", "is drained")
+    assert talk.code == 0 or (scene.line.startswith("health") and talk.code == 6 and is_degraded), talk
     assert happening != "is rebuilt", talk
     check_that_it_was_approved(scene, talk, planned_for, at_answer, afterwards)
     check_the_result(talk, at_answer, afterwards)
