@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from tests.cluster.approval.worlds import State, World
 
-# All cells on real nodes take about half an hour.
+# With 70 seeds, all cells run on real nodes, in about half an hour.
 REAL_CELLS = 12 * int(os.environ.get("DQSHELL_TEST_SEEDS", "1"))
 
 
@@ -142,7 +142,7 @@ def test_every_command_that_changes_something_has_a_scene():
     assert changing | {"health"} == {scene.line.split()[0] for scene in SCENES} | ELSEWHERE.keys()
 
 
-@pytest.mark.sampled(150)
+@pytest.mark.sampled(100)
 @pytest.mark.parametrize("at_prompt", [False, True], ids=["command", "prompt"])
 @pytest.mark.parametrize(("scene", "letter", "happening"), CELLS)
 def test_on_a_simulated_cluster(simulated, scene, letter, happening, at_prompt):

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
-from dqshell.driver import SPARE, VOTER, Connection, ServerInfo
+from dqshell.driver import SPARE, STANDBY, VOTER, Connection, ServerInfo
 from dqshell.driver.node.restart_marker import DRAINED_WEIGHT, split_weight
 from dqshell.errors import Error, NodeUnreachable
 from dqshell.sandbox.local import Sandbox
@@ -128,6 +128,8 @@ class World:
             self.step_down(letter)
         with self.connect(self.leader()) as connection:
             connection.assign(self.id_of(letter), role, 20.0)
+        if role == STANDBY:  # until its first data, it looks like a node that has lost its disk
+            wait_until(lambda: bool(self._ask(letter, Connection.cluster)), f"{letter} gets no data")
 
     def remove(self, letter: str) -> None:
         self.step_down(letter)
