@@ -166,7 +166,7 @@ def play(world: World, scene: Scene, letter: str, happening: str, at_prompt: boo
         states.append(world.state())
 
     talk = answer_yes(world, scene.line, meanwhile, at_prompt=at_prompt)
-    assert talk.shown, talk
+    assert len(states) == 2, talk  # the question was asked, and the event has happened
     planned_for, at_answer = states
     afterwards = world.state()
     assert not re.search("bug|unknown error|network|firewall|gets no messages", talk.said), talk

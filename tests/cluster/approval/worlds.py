@@ -13,6 +13,7 @@ from dqshell.driver import SPARE, STANDBY, VOTER, Connection, ServerInfo
 from dqshell.driver.node.restart_marker import DRAINED_WEIGHT, split_weight
 from dqshell.errors import Error, NodeUnreachable
 from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.starting import wait_for_port
 from dqshell.wire import messages
 from dqshell.wire.messages import Failure
 from tests.driver.nodes import wait_until
@@ -190,6 +191,8 @@ class RealWorld(World):
 
     def rebuild(self) -> None:
         self.close()
+        for port in range(self._port, self._port + len(LETTERS)):
+            wait_for_port(port)
         self._build()
 
 
