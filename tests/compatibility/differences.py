@@ -54,6 +54,10 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "A script went on after Ctrl-C had ended its watch.",
+        {"242daa3": "test_a_dot_command_in_a_pipe_writes_the_same_json"},
+    ),
+    Difference(
         "Settings were added, such as warn_long; this test allows no more.",
         {"ee6b721": "test_every_setting_is_shown_with_its_origin"},
         sometimes=True,  # `newest` leaves it out while its file is unchanged

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from ...driver import VOTER, role_name
+from ...driver.routing.cluster_identity import same_cluster
 from ..status.quorum import Member
 
 
@@ -101,15 +102,12 @@ def _changes_of_state(then: Member, now: Member) -> Iterator[Change]:
 
 
 def signs_of_another_cluster(then: Sequence[Member], now: Sequence[Member]) -> list[Difference]:
-    """The members that are gone, if they are too many for the moments that a command takes; otherwise none.
+    """The members that are gone, if this is not the same cluster; otherwise none.
 
-    One member that remains proves little, because the first nodes of all clusters have the same id. Stand-bys and
-    spares that were only removed do not count, because a script may remove many at once.
+    Stand-bys and spares that were only removed do not count, because a script may remove many at once.
     """
     found = [one for one in differences(then, now) if one.change in (Change.LEFT, Change.REPLACED)]
-    remaining = len(then) - len(found)
     gone = [one for one in found if one.was_voter or one.change is Change.REPLACED]
-    has_replaced = any(one.change is Change.REPLACED for one in gone)
-    if len(gone) > remaining or (len(gone) == remaining and has_replaced):
-        return gone
-    return []
+    only_removed = {one.address for one in found if one not in gone}
+    before = [member for member in then if member.address not in only_removed]
+    return [] if same_cluster(before, now) else gone

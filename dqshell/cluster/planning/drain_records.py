@@ -117,7 +117,7 @@ def digest(addresses: Mapping[int, str]) -> str:
 def is_same_cluster(recorded: Mapping[int, str], members: Iterable[Member]) -> bool:
     """Whether these are the members of the cluster that had the recorded addresses, by id."""
     before = [ServerInfo(id, address, VOTER) for id, address in recorded.items()]
-    return same_cluster(before, [ServerInfo(member.id, member.address, member.role) for member in members])
+    return same_cluster(before, members)
 
 
 def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:

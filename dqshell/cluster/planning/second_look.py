@@ -11,7 +11,7 @@ from ...system.deadline import Deadline
 from ..status.node import View
 from ..status.observer import Observer
 from ..status.target import Target
-from .approval import Approval, Lapsed
+from .approval import TRY_AGAIN, Approval, Lapsed
 from .policy import Policy
 
 _WITHDRAWAL_SECONDS = 3.0  # for a drain that has found ours to take its own marker back
@@ -20,14 +20,14 @@ _POLL_SECONDS = 0.1
 
 def look_again(target: Target, listener: Listener, policy: Policy) -> View:
     """The cluster, with a confirmed leader. Raises Lapsed if `policy.approval` no longer holds; NoLeader."""
-    view = Observer(target, listener, policy.awaited).look_with_leader()
+    view = _look(target, listener, policy)
     approval = policy.approval
     if approval is None:
         return view
     # Of two drains at the same time, the later one stops. Its marker must not stop the earlier one, too.
     deadline = Deadline(_WITHDRAWAL_SECONDS)
     while approval.meets_another_drain(view) and deadline.pause(_POLL_SECONDS):
-        view = Observer(target, listener, policy.awaited).look_with_leader()
+        view = _look(target, listener, policy)
     approval.check(view)
     return view
 
@@ -35,9 +35,21 @@ def look_again(target: Target, listener: Listener, policy: Policy) -> View:
 def look_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
     """The cluster, however long the question has waited. Raises Lapsed, NoLeader."""
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
-    view = Observer(everyone, listener, policy.awaited).look_with_leader()
+    view = _look(everyone, listener, policy)
     approval.check(view)
     return view
+
+
+def _look(target: Target, listener: Listener, policy: Policy) -> View:
+    """Raises Lapsed if only another cluster answers, and NoLeader."""
+    observer = Observer(target, listener, policy.awaited)
+    try:
+        return observer.look_with_leader()
+    except NoLeader:
+        view = observer.look()
+        if view.authority is None and any(node.is_stranger for node in view.nodes):
+            raise Lapsed(f"not done: the cluster may have been rebuilt: {view.no_members}", advice=TRY_AGAIN) from None
+        raise
 
 
 @contextmanager

@@ -23,6 +23,7 @@ from ...recovery.losses import NOTHING_LOST
 from ...recovery.other_members import Answers, ask_members
 from ...recovery.recovery import Home, Recovery, carry_out, plan, read_home, running
 from ...recovery.recovery_steps import next_steps
+from ...recovery.unchanged import unchanged
 from ...sandbox.node import installed_version
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
@@ -204,7 +205,8 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Hom
         console.notice(f"{interrupted}; without --dry-run, that one is undone first, so the plan may differ")
     else:
         console.notice(interrupted)
-        console.confirm("Undo that one first")
+        with unchanged([home]):
+            console.confirm("Undo that one first")
         undone = _put_old_back(console, home, copies[0])
         console.notice(f"it is undone; its directory is kept as {_as_named(place.shown, undone)}")
         return _read_home(console, DataPlace(place.path, place.shown))
@@ -214,7 +216,8 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Hom
 def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     """Ask for confirmation, write the new directory, and say what is left to do."""
     console, shown = call.console, recovery.target.shown
-    console.confirm(f"Write the recovered data to {shown}")
+    with unchanged(() if force and running(recovery.homes) else recovery.homes):
+        console.confirm(f"Write the recovered data to {shown}")
     # The question may have waited for a long time, so look again.
     if not call.values["yes"]:
         recovery.answers = _ask_all(call, recovery)
@@ -281,7 +284,8 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
         return
     if not recovered:
         console.caveat(loss)
-        console.confirm(f"Put {shown} back")
+        with unchanged([now, old]):
+            console.confirm(f"Put {shown} back")
     undone = _put_old_back(console, now, other)
     call.show(result(f"{directory} is in the state before the recovery", kept_as=_as_named(directory, undone)))
     console.notice(f"the recovered directory is kept as {_as_named(directory, undone)}")

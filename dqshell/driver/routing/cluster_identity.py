@@ -8,8 +8,7 @@ every cluster has the same id, and LXD and many operators count their nodes from
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-
-from ...wire.messages import ServerInfo
+from typing import Protocol
 
 MemberKey = tuple[int, str]
 
@@ -17,12 +16,22 @@ _FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
 _MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand
 
 
-def keys(members: Iterable[ServerInfo]) -> set[MemberKey]:
+class Identified(Protocol):
+    """A member, as a node lists it or as a plan has it."""
+
+    @property
+    def id(self) -> int: ...
+
+    @property
+    def address(self) -> str: ...
+
+
+def keys(members: Iterable[Identified]) -> set[MemberKey]:
     """What identifies each member: its id and its address."""
     return {(member.id, member.address) for member in members}
 
 
-def same_cluster(known: Iterable[ServerInfo], listed: Iterable[ServerInfo]) -> bool:
+def same_cluster(known: Iterable[Identified], listed: Iterable[Identified]) -> bool:
     """Whether `listed` are the members of the cluster that had the `known` ones.
 
     They are if no member is missing. Otherwise at least half must remain, and that must be no coincidence.
@@ -34,7 +43,7 @@ def same_cluster(known: Iterable[ServerInfo], listed: Iterable[ServerInfo]) -> b
     return 2 * len(remaining) >= len(before) and (len(remaining) > 1 or _descends_from(before, now))
 
 
-def descends_from(known: Iterable[ServerInfo], listed: Iterable[ServerInfo]) -> bool:
+def descends_from(known: Iterable[Identified], listed: Iterable[Identified]) -> bool:
     """Whether `listed` members have belonged to the `known` cluster, however few they are.
 
     If it is not the same cluster, most members were replaced, or it is a recovered part. The rest may still be running.
@@ -47,7 +56,7 @@ def _descends_from(before: set[MemberKey], now: set[MemberKey]) -> bool:
     return has_only_shrunk or any(map(_is_generated, before & now))
 
 
-def means_another_node(members: Collection[ServerInfo], address: str, listed: Collection[ServerInfo]) -> bool:
+def means_another_node(members: Collection[Identified], address: str, listed: Collection[Identified]) -> bool:
     """Whether one of these members has this address, but the node there has another id, and lists no other one."""
     common_addresses = {member.address for member in members} & {member.address for member in listed}
     return common_addresses == {address} and keys(members).isdisjoint(keys(listed))
@@ -69,17 +78,17 @@ def _is_generated(member: MemberKey) -> bool:
     return id >= _MIN_GENERATED_ID and id not in _FIRST_IDS
 
 
-def another_cluster(node: str, before: Iterable[ServerInfo], now: Iterable[ServerInfo]) -> str:
+def another_cluster(node: str, before: Iterable[Identified], now: Iterable[Identified]) -> str:
     """A message that the members which this node lists show another cluster."""
     return f"{node} belongs to ANOTHER cluster: the members were {_list_members(before)}, and are {_list_members(now)}"
 
 
-def about_stranger(members: Iterable[ServerInfo], has_leader: bool) -> str:
+def about_stranger(members: Iterable[Identified], has_leader: bool) -> str:
     """What to say of a node that lists these members in place of ours. Without a leader, it may only be out of date."""
     if has_leader:
         return f"belongs to another cluster, with the members {_list_members(members)}"
     return f"lists other members than this cluster has: {_list_members(members)}"
 
 
-def _list_members(members: Iterable[ServerInfo]) -> str:
+def _list_members(members: Iterable[Identified]) -> str:
     return ", ".join(f"{member.id:x} at {member.address}" for member in members)

@@ -80,7 +80,7 @@ ELSEWHERE = {
     "weight": "asks no question",
     "import": "asks no question about the cluster",
     "settle": "asks no question about the cluster",
-    "recover": "works on stopped nodes, and looks for running ones after its question",
+    "recover": "works on stopped nodes: see test_recovery.py",
     **dict.fromkeys(["restore", "kube delete", "kube restore", "kube undelete"], "change data: see test_data.py"),
 }
 
