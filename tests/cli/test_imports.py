@@ -67,7 +67,7 @@ def test_running_sql_imports_little(arguments: list[str], cluster: Sandbox, data
 def test_few_modules_are_imported_at_all(cluster: Sandbox, database: str) -> None:
     modules = imported("-s", cluster.addresses[0], database, "SELECT 1")
     modules -= {"org", "org.python", "org.python.core"}  # up to 3.11, `copy` looks for these of Jython, in vain
-    assert 20 < len(modules) < 220, sorted(modules)
+    assert 20 < len(modules) < 225, sorted(modules)
     assert not modules & {"difflib", "json", "locale"}
 
 

@@ -60,7 +60,7 @@ def store():
     rolling.new(MEMBERS, []).save()
     journal().add(DOUBT)
     queries.save("one", "SELECT 1")
-    open_history(pytest.fail, lambda: True).store_string("SELECT 2")
+    open_history(pytest.fail, lambda: True).store("SELECT 2")
 
 
 def files(home):

@@ -78,7 +78,7 @@ class Resuming:
         """Around an item that stands for the current one, and gets its number."""
         position = self._shell.position
         number, place = position.number, position.place
-        position.number -= 1
+        position.number = max(number - 1, 0)  # the prompt translates a phrase before it has become an item
         self._is_translating = True
         try:
             yield

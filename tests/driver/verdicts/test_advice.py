@@ -190,5 +190,5 @@ def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim,
 
 @pytest.mark.parametrize("error", [errors.TransactionLost("lost"), errors.interrupted("lost")])
 def test_a_script_is_not_asked_for_a_rollback_and_keeps_other_advice(error):
-    assert ("ROLLBACK" in error.advice, "ROLLBACK" in for_a_script(error, 2, False).advice) == (True, False)
-    assert for_a_script(error.amended(advice="Wait."), 2, False).advice == "Wait."
+    assert ("ROLLBACK" in error.advice, "ROLLBACK" in for_a_script(error, "").advice) == (True, False)
+    assert for_a_script(error.amended(advice="Wait."), "").advice == "Wait."
