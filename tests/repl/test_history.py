@@ -46,7 +46,7 @@ def test_the_format_is_that_of_earlier_versions(file: Path) -> None:
     file.parent.mkdir()
     earlier = FileHistory(str(file))
     for entry in entries:
-        earlier.store(entry)
+        earlier.store_string(entry)
     assert remembered() == entries[::-1]
     history().append_string("SELECT\n 2;")
     assert list(earlier.load_history_strings()) == ["SELECT\n 2;", *entries[::-1]]

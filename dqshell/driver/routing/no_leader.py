@@ -134,7 +134,8 @@ class FailedSearch:
         if 2 * (len(present) + len(down)) <= len(voters):
             return text, ""  # starting them would not be enough
         spares = [one.address for one in self._members if one.role == SPARE]
-        answering = [one.address for one in self._members if one.address in self._answers]
+        own = [address for address, verdict in self._answers.items() if verdict.leader]  # a stranger's has none
+        answering = [one.address for one in self._members if one.address in own]
         remaining = [address for address in answering if address in self._lists or address in spares]
         return text, _as_sentence(absent.how_to_get_back(remaining, spares))
 

@@ -8,7 +8,7 @@ from dqshell.cluster.status.health import for_a_majority
 from dqshell.cluster.status.lookup import look_at_all
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
-from dqshell.driver import Limits, Listener, Session
+from dqshell.driver import SPARE, Limits, Listener, ServerInfo, Session
 from dqshell.driver.routing import link
 from dqshell.driver.routing.cluster_cache import Remembered
 from dqshell.driver.routing.cluster_identity import descends_from, same_cluster
@@ -292,6 +292,15 @@ def test_a_node_that_may_have_been_removed_is_no_reason_for_a_recovery(land):
     with pytest.raises(NoLeader) as caught:
         write(land, "b")
     assert caught.value.advice == Facts("removed", f".connect {address('a')}")
+
+
+def test_the_advised_recovery_does_not_keep_a_spare_whose_address_a_decoy_has(land):
+    land.run("A b c d", at="b")
+    land.nodes[address("b")].members[3] = ServerInfo(members("d")[0].id, address("d"), SPARE)
+    land.run("D", "d", is_decoy=True)
+    with pytest.raises(NoLeader) as caught:
+        write(land, "b")
+    assert ("recover" in caught.value.advice, address("d") in caught.value.advice) == (True, False)
 
 
 def test_a_spare_leads_to_a_cluster_that_lists_it_although_all_others_were_replaced(land):
