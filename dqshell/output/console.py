@@ -19,6 +19,7 @@ from ..render.settings import Settings
 from ..render.values import sanitize
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
+from ..system.keyboard import END_OF_INPUT
 from ..system.shell_command import GIVEN
 from .report import Place, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words, fitted
@@ -39,7 +40,7 @@ _RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it 
 _CLEAR_LINE = "\r\x1b[K"
 
 YES = ("y", "yes")
-_NO = ("n", "no")
+NO = ("n", "no")
 
 
 class Declined(Refused):
@@ -459,8 +460,13 @@ class Console(Listener):
             else:
                 advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
-        if self.ask(f"{question}. Go on? [y/N] ", YES + _NO) not in YES:
+        if self.ask(f"{question}. Go on? [y/N] ", YES + self._ways_to_decline) not in YES:
             raise Declined("cancelled")
+
+    @property
+    def _ways_to_decline(self) -> tuple[str, ...]:
+        """Those that count if they are typed in advance. Enter alone is one, or the next line would be for nobody."""
+        return (*NO, "")
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:
         """Ask on the terminal. Returns one of the `answers`; "" for any other, and None for Ctrl-D. Raises Cancelled.
@@ -473,8 +479,8 @@ class Console(Listener):
         line = None
         try:
             if (answer := keyboard.take_answer(answers)) is not None:
-                self.say(question + answer, end="")
-                return answer or None
+                self.say(question + answer.removesuffix(END_OF_INPUT), end="")
+                return None if answer == END_OF_INPUT else answer
             begun = keyboard.take_beginning(answers)
             self.say(question + begun, end="")
             line = keyboard.read_answer()

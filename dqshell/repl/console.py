@@ -14,7 +14,7 @@ from ..config.schema import FLAG
 from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
-from ..output.console import Console, SeenEnough, safe
+from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import Place
 from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
@@ -122,6 +122,11 @@ class PromptConsole(Console):
         super().done()
         if elsewhere:
             self.notice(elsewhere)
+
+    @property
+    def _ways_to_decline(self) -> tuple[str, ...]:
+        """Here, a blank line that is waiting belongs to a paste."""
+        return NO
 
     def error(self, error: Error, place: Place | None = None) -> None:
         """Report an error. If a result is in the pager, mark it there as incomplete, too."""

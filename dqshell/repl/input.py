@@ -81,7 +81,7 @@ def unknown_word(text: str) -> str:
         return ""
     if last.text[0] in ".\\#" or next(tokens(last.text), "") in _VERBS:
         return ""
-    word = re.match(r"\w+|\S+", last.text)
+    word = re.match(r"\w+[^\w\x00-\x7f]?|\S+", last.text)
     return word[0] if word else last.text[0]  # to SQLite, a blank beyond ASCII is a letter
 
 

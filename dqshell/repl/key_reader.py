@@ -20,7 +20,9 @@ _PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the marks that a term
 _END_OF_LINE = re.compile(rb"\r\n?|\n|" + re.escape(_PASTE_BEGINS))
 _END_OF_PASTE = re.compile(re.escape(_PASTE_ENDS))
 _CURSOR_POSITION = re.compile(rb"\x1b\[\d+;\d+R")  # the terminal's answer to prompt_toolkit
-_PLAIN_LINE = re.compile(rb"([^\x00-\x08\x0a-\x1f\x7f]+)(\r?)")  # without keys that edit, except for Tab
+# A line without keys that edit. Behind its first character, a form feed or a colour is no key.
+_TEXT = rb"[^\x00-\x08\x0a-\x1f\x7f]"
+_PLAIN_LINE = re.compile(rb"(" + _TEXT + rb"(?:" + _TEXT + rb"|\x0c|\x1b\[[\d;]*m)*)(\r?)")
 
 
 class KeyReader(Input):

@@ -130,9 +130,11 @@ class Parameters:
 
 
 def _is_plain_word(text: str, name: str) -> bool:
-    """Whether a value that looks like one unknown parameter is rather a text, such as @ada, $5 or #1st. It is not if it
-    has a colon as its sign, or the sign of the parameter `name` that is being set."""
-    return len(text.split()) == 1 and list(parameter_names(text)) == [text] and text[0] not in (":", name[:1])
+    """Whether a value that begins like an unknown parameter is rather a text, such as @node-1, $5 or :8080. Otherwise,
+    it is not if it has a colon as its sign, or the sign of the parameter `name` that is being set."""
+    if len(text.split()) != 1 or len(parameter_names(text)) != 1:
+        return False
+    return text[1:].isdecimal() or (text[0] in "@$#?" and text[0] != name[:1])
 
 
 def _is_about_rows(sql: str) -> bool:

@@ -17,6 +17,7 @@ from typing import Any, BinaryIO
 from .interrupts import wait
 
 CTRL_C, CTRL_D = b"\x03", b"\x04"
+END_OF_INPUT = CTRL_D.decode()
 LONGEST_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest of a longer one (see termios(3))
 
 # A long paste arrives in pieces. These are the pauses after which it counts as complete.
@@ -29,7 +30,7 @@ _READ_BYTES = 1 << 16
 _LINE_END = re.compile(rb"\r\n?|\n|\x04")
 _SEVERAL_LINES = re.compile(rb"[\r\n][^\r\n]")
 _TEXT = re.compile(rb"\s*[^\s\x03\x04]")
-_FIRST_LINE = re.compile(rb"\s*(\x04|[^\r\n]*(?:\r\n?|\n))")  # that is not blank
+_FIRST_LINE = re.compile(rb"[ \t]*(\x04|[^\r\n]*(?:\r\n?|\n))")
 
 
 class Keyboard:
@@ -105,7 +106,7 @@ class Keyboard:
     # Questions.
 
     def take_answer(self, answers: Collection[str]) -> str | None:
-        """The answer that was given in advance; "" for Ctrl-D, and None if there is none.
+        """The answer that was given in advance; END_OF_INPUT for Ctrl-D, and None if there is none.
 
         It is a line with one of the `answers`, in any letter case. That line is the next one, or the first that was
         sent after all the input that is being run. If there is none, all waiting input is collected, so that only what
@@ -134,7 +135,7 @@ class Keyboard:
         if line is None or (begin and line[1] == CTRL_D):  # behind other lines, that means to leave
             return None
         is_end = line[1] == CTRL_D
-        answer = "" if is_end else _words(line[1])
+        answer = END_OF_INPUT if is_end else _words(line[1])
         if not (is_end or answer in answers):
             return None
         del self.waiting[begin : line.end()]

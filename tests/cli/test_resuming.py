@@ -92,6 +92,18 @@ def test_a_command_that_runs_statements_which_the_list_does_not_expect_cannot_be
     job.check_refusal(job.stop(f".show\n{LOST}"), 3, "cannot be counted again")
 
 
+def test_a_transaction_whose_imported_file_has_changed_is_not_resumed(job):
+    Path("i.csv").write_text("5\n")
+    script = "DELETE FROM t;\nBEGIN;\n.import --csv i.csv t\n.once i.csv\nSELECT 77;\n"
+    script += "INSERT INTO t VALUES ('lost');\nCOMMIT;\n"
+    job.check_refusal(job.stop(script), 2, "i.csv has changed")
+
+
+def test_a_script_whose_open_output_was_moved_is_not_resumed(job):
+    script = f".output o.txt\nSELECT 1;\n.system mv o.txt p.txt\n{LOST}SELECT 5;\n"
+    job.check_refusal(job.stop(script), 4, "o.txt was moved")
+
+
 # What is resumed.
 
 

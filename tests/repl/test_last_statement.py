@@ -61,6 +61,18 @@ def test_all_commands_agree_on_it(sql: str, end: str, user: Typist, tmp_path: Pa
     assert user.enter("SELECT a FROM t;") == "90\n"
 
 
+@pytest.mark.parametrize("command", [".run two 1", ".run nope", ".watch 0 SELECT 1", ".edit SELECT 1"])
+def test_a_command_that_does_not_get_to_its_statement_takes_its_place(command: str, user: Typist) -> None:
+    user.edits_with("true")
+    user.enter(".save two SELECT ?1, ?2", "INSERT INTO t VALUES (1);", command, "\\g")
+    assert user.enter("SELECT count(*) FROM t;") == "2\n"
+
+
+def test_a_no_break_space_behind_the_first_word_is_named(user: Typist) -> None:
+    user.enter("INSERT\xa0INTO t VALUES (4);")
+    assert said(user.environment.stderr) == Facts("invisible character")
+
+
 def test_a_declined_statement_is_not_run(user: Typist) -> None:
     assert user.enter("DELETE FROM t;", ".last 1") == Facts("not applied", "DELETE FROM t")
     assert said(user.environment.stderr) == Facts("the statement was not run")

@@ -64,6 +64,18 @@ def test_an_answer_may_follow_all_the_lines_that_are_being_run(prompt, rows):
     assert (prompt.wait_for_end(), rows()) == (0, [3])
 
 
+def test_no_answer_is_taken_from_behind_a_blank_line(prompt, rows):
+    prompt.type("DELETE FROM t;\n\ny\n")
+    prompt.wait_for(lambda: prompt.lines[-1].endswith("[y/N]"), "the question")
+    assert rows() == [1, 2]
+
+
+def test_an_unmarked_paste_keeps_a_form_feed_and_a_colour(prompt, rows):
+    text = "a\x0cb\x1b[31mc"
+    prompt.type(f"INSERT INTO t VALUES ('{text}');\n.quit\n")
+    assert (prompt.wait_for_end(), rows()) == (0, [1, 2, text])
+
+
 def test_a_line_of_an_unfinished_statement_is_no_answer(prompt, rows):
     with prompt.busy(then="DELETE FROM t;\nSELECT 1 AS\n"):
         prompt.type("y\n")
@@ -205,6 +217,9 @@ def test_a_question_on_the_command_line_takes_only_its_answer(bash, cluster):
     shows(bash, "dropped 2 lines")
     bash.type(f"{transfer}\nn\necho ended with $?\n")
     shows(bash, "ended with 7")
+    bash.type(f"{transfer}; echo first ended with $?; read next; echo then came $next\n\ny\n")
+    shows(bash, "first ended with 7")
+    shows(bash, "then came y")
 
 
 def test_ctrl_z_warns_of_a_transaction_that_blocks_others(bash, rows, cluster, database):

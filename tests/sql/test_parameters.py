@@ -173,6 +173,8 @@ def test_a_table_is_not_created_from_a_missing_value(sql: str) -> None:
         ("Dear :first", "'Dear :first'"),
         ("@ada", "'@ada'"),
         ("ada@first.org", "'ada@first.org'"),
+        (":8080", "':8080'"),
+        ("@node-1", "'@node-1'"),
         ("12:30", "'12:30'"),
     ],
 )

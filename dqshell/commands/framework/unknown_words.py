@@ -107,7 +107,7 @@ def _letters(name: str) -> list[str]:
 def unknown_at_prompt(word: str, commands: Collection[str]) -> InterfaceError:
     """The error for input that begins with this word, and is neither a command nor SQL."""
     advice = _advice_at_prompt(word, commands)
-    if not word[0].isprintable():
+    if not word.isprintable():
         advice = INVISIBLE
     if word[0].isalpha() or word[0] in "/:":
         return InterfaceError(f"unknown command {word!r}", advice=advice)

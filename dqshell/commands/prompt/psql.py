@@ -237,6 +237,8 @@ def _go(shell: Shell, file: str = "") -> bool:
 
 
 def _repeat(shell: Shell, last: RecentStatement) -> bool:
+    if last.sql.startswith("."):  # a command that was given a statement, and has not got as far as running it
+        return shell.run(last.sql)
     if translation := from_mysql(shell, last.sql):
         return shell.run(translation)
     shell.execute(last.sql, last.values)

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
 
 _BEGINNING = 4000  # characters of the input by which a script for another database is recognized
 _MAX_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
+_GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands, if they have arguments
 _LOOKAHEAD = 400  # following items that a statement is told about
 
 
@@ -374,7 +375,17 @@ class Interpreter:
             prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
             self.console.line(text)
-        return command.run(self, words)
+        if not (words and command.name in _GIVE_A_STATEMENT):
+            return command.run(self, words)
+        before, outcome = self.recent.latest, Outcome.NOT_APPLIED
+        try:
+            goes_on = command.run(self, words)
+            if goes_on and command.name != "edit":  # such as .query-models, which has sessions of its own
+                outcome = Outcome.APPLIED
+            return goes_on
+        finally:
+            if self.recent.latest is before:  # \g must not repeat the statement before it
+                self.recent.add_unsent(text, outcome)
 
     def execute(self, sql: str, params: Sequence[Value] | None = None, behind: Sequence[Item] = ()) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.

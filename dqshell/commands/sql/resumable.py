@@ -46,6 +46,7 @@ class Use:
 
     nested              the items that it runs, if there are some
     files               the files from which these items come
+    data_file           the file that it imports, if there is one
     pipe                the shell command to which it sends one result by itself, if there is one
     runs_shell_command  it runs one of which nothing is known
     """
@@ -60,6 +61,7 @@ class Use:
         self.script = script
         self.nested: Nested | None = None
         self.files: list[str] = []
+        self.data_file = ""
         self.pipe = ""
         self.runs_shell_command = False
 
@@ -145,6 +147,7 @@ def _system(use: Use) -> Treatment:
 def _import(use: Use) -> Treatment:
     options, (file, table) = use.given()
     use.runs_shell_command = file.startswith("|") and shell_lines.files_printed(file[1:]) is None
+    use.data_file = file
     if "v" in options:
         use.ledger.shows()
     if options.keys().isdisjoint(("csv", "ascii", "h", "columns")):
@@ -164,6 +167,7 @@ def _copy(use: Use) -> Treatment:
         _exports(use, path)
         use.ledger.runs(Statement(source[1:-1] if source.startswith("(") else f"SELECT * FROM {source}"))
     else:
+        use.data_file = path
         use.ledger.names(source, only_reads=False)
         use.ledger.changes(COUNTERS)
     return Treatment.SKIP

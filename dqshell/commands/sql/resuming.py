@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from ...errors import Error, Refused
 from ...output.report import Place
 from ...sql.failures import BY_HAND
-from ...sql.resuming.ledger import Ledger, Repeat
+from ...sql.resuming.ledger import Ledger, Output, Repeat
 from ...sql.resuming.upcoming import Nested, Source
 from ...sql.script import DotCommand, Item
 from ...sqltext.statement import Statement
@@ -139,6 +139,8 @@ class Resuming:
             self._entered_at = ledger.number
         for path in use.files:
             self._fingerprints.setdefault(os.path.abspath(path), _fingerprint(path))
+        if use.data_file:
+            self._point.imported.setdefault(use.data_file, _fingerprint(use.data_file))
         if use.pipe and not replaces_file(use.pipe):
             self._point.sent_twice = f"|{use.pipe}"
         if use.runs_shell_command:
@@ -226,15 +228,28 @@ class Resuming:
             return self._withheld[first]
         if 0 < ledger.began < first:
             return f"the transaction that begins with statement {ledger.began} has ended before its COMMIT"
-        for path in ledger.scripts_before(first):
-            if self._fingerprints.get(path) != _fingerprint(path):
-                return self._withhold(first, f"{path} has changed since it was run")
-        if first <= ledger.number:
-            if path := self._point.written_twice():
-                return self._withhold(first, f"{path} already has results that it would get again")
-        elif not is_done and ledger.output is not None and ledger.rows_at == ledger.number:
+        if reason := self._obstacle_in_files(first):
+            return self._withhold(first, reason)
+        if first > ledger.number and not is_done and ledger.output is not None and ledger.rows_at == ledger.number:
             return f"the result of this statement would be missing in {ledger.output.path}"
         return self._missing_state(first)
+
+    def _obstacle_in_files(self, first: int) -> str:
+        """What has become of the files that such a run would read or write, if that makes a difference; or ""."""
+        ledger = self._ledger
+        for path in ledger.scripts_before(first):
+            if self._fingerprints.get(path) != _fingerprint(path):
+                return f"{path} has changed since it was run"
+        if ledger.output is not None and (path := _missing_file(ledger.output)):
+            return f"the output file {path} was moved or removed while it was open"
+        if first > ledger.number:  # nothing is run again
+            return ""
+        for path, fingerprint in self._point.imported.items():
+            if fingerprint != _fingerprint(path):
+                return f"{path} has changed since it was imported"
+        if path := self._point.written_twice():
+            return f"{path} already has results that it would get again"
+        return ""
 
     def caveat(self, first: int) -> str:
         """What the user must know before resuming at `first`."""
@@ -258,6 +273,7 @@ class _Point:
 
     def __init__(self, ledger: Ledger, outputs: list[OutputFile]) -> None:
         self.shell_command = ""  # the place of the first one
+        self.imported: dict[str, Fingerprint] = {}  # as the files were then
         self.sent_twice = ""  # a command that has got a result from \g or \copy
         self._outputs = outputs  # the commands add those that they open
         outputs[:] = outputs[-1:] if ledger.output is not None else []
@@ -310,6 +326,12 @@ def _may_begin_rebuild(statement: Statement) -> bool:
     return (
         statement.verb in ("INSERT", "REPLACE") and statement.mentions("select") and "SELECT" in tokens(statement.sql)
     )
+
+
+def _missing_file(output: Output) -> str:
+    """Its path, if the file has got results and is no longer there; otherwise ""."""
+    is_file = output.path and not output.path.startswith("|")
+    return output.path if is_file and output.has_results and not os.path.exists(output.path) else ""
 
 
 def _fingerprint(path: str) -> Fingerprint:

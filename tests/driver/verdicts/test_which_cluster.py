@@ -26,7 +26,8 @@ INSERT = "INSERT INTO t VALUES (random())"
 
 @pytest.fixture
 def land(tmp_path, monkeypatch):
-    """Sessions ask for the members after each statement."""
+    """Sessions ask for the members after each statement, and no name is looked up."""
+    monkeypatch.setattr("socket.getaddrinfo", lambda *_arguments, **_options: [])
     monkeypatch.setattr(link, "_MIN_MEMBERS_SECONDS", -1e9)
     monkeypatch.setattr(link, "_MEMBERS_EVERY_ROUND_TRIPS", -1e9)
     with closing(Landscape(tmp_path)) as landscape:
