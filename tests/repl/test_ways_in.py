@@ -150,6 +150,7 @@ def found(session: Session) -> list[object]:
 def begin(terminal: Terminal, session: Session) -> None:
     empty(session)
     terminal.prompt()
+    terminal.run("SELECT * FROM notes;")  # until a connection reads, SQLite believes that dropped triggers still exist
     terminal.type(r".system printf '\033[H\033[2J'; echo" + ENTER)
     terminal.wait_for(lambda: terminal.row == 1 and terminal.lines[-1].endswith(">"), "an empty screen")
 

@@ -124,8 +124,10 @@ def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
     dangers += _changes_since_last_step(admin, plan)
     if dangers and not admin.force:
+        were_online = {one.id for one in plan.before if one.online and one.id != node.id}
+        dangers[:0] = [one.absence for one in members if one.id in were_online and not one.online]
         raise Error(
-            f"{node.address} is drained, but must not go down: somebody has changed the cluster in the meantime: "
+            f"{node.address} is drained, but must not go down: the cluster has changed in the meantime: "
             f"{'; '.join(dangers)}",
             advice="Check the nodes.",
         )

@@ -21,11 +21,11 @@ from dataclasses import dataclass
 
 from ...driver import VOTER
 from ...errors import Error, Refused
-from ...wording import joined
+from ...wording import joined, listed
 from ..status.node import View
 from ..status.quorum import Member, Standing
 from .differences import OF_ANSWERING, OF_THE_LIST, Change, Difference, differences, signs_of_another_cluster
-from .plan import AddStep, AssignStep, Members, Plan, TransferStep
+from .plan import AssignStep, Members, Plan, TransferStep
 
 _CHANGED = "The cluster has changed since this was planned"
 TRY_AGAIN = f"{_CHANGED}. Check the nodes, then try again."
@@ -141,8 +141,8 @@ class Approval:
     def _task(self) -> str:
         if self._leaving is not None:
             return f"drain {self._leaving.address}: "
-        last = self.plan.steps[-1:]
-        return f"{last[0]}: " if last and not isinstance(last[0], TransferStep) else ""
+        changes = [str(step) for step in self._steps_left.steps if not isinstance(step, TransferStep)]
+        return f"{listed(changes)}: " if changes else ""
 
     @property
     def _subjects(self) -> set[str]:
@@ -229,8 +229,9 @@ class Approval:
         changes_vote = difference.was_voter != difference.is_voter
         if changes_vote and self._is_handed_over(difference, members):
             return False
-        added = [step.id for step in self._steps_left.steps if isinstance(step, AddStep)]
-        if difference.now is not None and difference.now.id in added:
+        # A request names a member by its id, which may belong to one at another address by now.
+        elsewhere = [step.id for step in self._steps_left.steps if step.address != difference.address]
+        if difference.now is not None and difference.now.id in elsewhere:
             return True
         if difference.address in self._subjects:
             is_removed = all(one.address != difference.address for one in self.plan.after)

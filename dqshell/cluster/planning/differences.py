@@ -50,11 +50,11 @@ class Difference:
         if self.now is None:
             return f"{self.address} is no longer a member"
         if self.then is None:
-            return f"{self.address} has joined as a {role_name(self.now.role)}"
+            return f"{self.address} has joined as a {role_name(self.now.role)}, with the id {self.now.id:x}"
         what = {
             Change.REPLACED: f"is another member now, with the id {self.now.id:x} instead of {self.then.id:x}",
             Change.ROLE: f"is a {role_name(self.now.role)} now, and was a {role_name(self.then.role)}",
-            Change.DOWN: "has lost its data" if self.now.replaced else "does not answer any more",
+            Change.DOWN: "does not answer any more" + (": another node runs there" if self.now.replaced else ""),
             Change.CUT_OFF: "no longer follows the leader",
             Change.BACK: "answers again",
             Change.DRAINED: f"was {self.now.marker or 'drained'}, and may go down",

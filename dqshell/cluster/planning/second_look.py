@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
-from ...driver import Connection, Listener, Network
+from ...driver import VOTER, Connection, Listener, Network
 from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader
 from ...system.deadline import Deadline
 from ..status.node import View
@@ -68,7 +68,7 @@ def under_approval(approval: Approval, target: Target, listener: Listener, polic
 
 @contextmanager
 def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
-    """Around a question. Raises Lapsed afterwards if every node has ended meanwhile.
+    """Around a question. Raises Lapsed afterwards if every voter has ended meanwhile.
 
     The members do not show every rebuild: a single node always has the same id, and ids that were chosen by hand
     repeat. But a node that has kept our connection open is still the same process.
@@ -76,7 +76,7 @@ def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
     with ExitStack() as stack:
         witnesses: list[Connection] = []
         for member in view.members():
-            if member.answers:
+            if member.answers and member.role == VOTER:
                 with suppress(DatabaseError):
                     connection = stack.enter_context(network.connect(member.address))
                     connection.leader()
@@ -84,7 +84,7 @@ def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
         yield
         if witnesses and not any(connection.is_valid() for connection in witnesses):
             raise Lapsed(
-                "not done: every node has closed its connection while the question waited, so the cluster may have "
+                "not done: every voter has closed its connection while the question waited, so the cluster may have "
                 "been stopped, restarted or rebuilt",
                 advice="Check the nodes, then try again.",
             )

@@ -133,11 +133,14 @@ class FailedSearch:
         down = [address for address in voters if address not in self._answers]
         if 2 * (len(present) + len(down)) <= len(voters):
             return text, ""  # starting them would not be enough
+        return text, _as_sentence(self._how_to_get_back(absent))
+
+    def _how_to_get_back(self, absent: Absent) -> str:
         spares = [one.address for one in self._members if one.role == SPARE]
         own = [address for address, verdict in self._answers.items() if verdict.leader]  # a stranger's has none
         answering = [one.address for one in self._members if one.address in own]
         remaining = [address for address in answering if address in self._lists or address in spares]
-        return text, _as_sentence(absent.how_to_get_back(remaining, spares))
+        return absent.how_to_get_back(remaining, spares)
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:

@@ -85,6 +85,27 @@ def test_an_id_that_has_joined_at_another_address_is_not_taken_for_the_new_node(
     assert (talk.code, talk.said) == (7, Facts("<E> has joined"))
 
 
+def test_a_member_that_has_got_the_id_of_the_approved_one_is_not_removed(simulated):
+    def reuse_the_id():
+        simulated.remove("D")
+        with simulated.connect("A") as connection:
+            connection.add(simulated.id_of("D"), simulated.addresses["F"])
+
+    talk = answer_yes(simulated, "remove D", reuse_the_id)
+    assert (talk.code, talk.said) == (7, Facts("<F> has joined", f"{simulated.id_of('D'):x}"))
+    assert "F" in simulated.state().roles
+
+
+def test_a_spare_that_keeps_running_does_not_hide_that_all_voters_were_replaced(simulated):
+    talk = answer_yes(simulated, "remove B", lambda: [simulated.restart(letter) for letter in "ABC"])
+    assert (talk.code, talk.said, "B" in simulated.state().voters) == (7, Facts("rebuilt"), True)
+
+
+def test_a_drain_names_the_voter_that_has_died_after_its_check(three):
+    talk = answer_yes(three, "drain B --yes", on_text=once_after("check passed", lambda: three.kill("C")))
+    assert (talk.code, talk.said) == (1, Facts("must not go down", "<C> does not answer"))
+
+
 def test_a_transfer_without_a_name_and_with_yes_takes_a_voter_that_is_left(simulated, monkeypatch):
     monkeypatch.setattr("dqshell.output.console.Console.confirm", lambda *_: simulated.remove("B"))
     talk = answer_yes(simulated, "transfer --yes")
