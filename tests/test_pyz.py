@@ -82,7 +82,7 @@ def test_it_has_a_prompt(python: str, archive: Path, cluster: Sandbox, tmp_path:
     with Terminal("-s", cluster.addresses[0], "demo", home=tmp_path, program=[python, "-IS", str(archive)]) as terminal:
         terminal.prompt()
         terminal.run("SELECT 6 * 7;")
-        terminal.expect("| 42 ")
+        terminal.expect(" 42 |")
 
 
 def test_its_sandbox_runs_and_leaves_nothing(archive: Path, tmp_path: Path, free_port: int) -> None:

@@ -32,6 +32,7 @@ NOT_OPTIONS_OF_COMMANDS = (
     "applications.",  # of their own commands
     "render.settings.",  # of .mode and -f
     "sql.other_dialects._ADVICE",  # of the import that it writes
+    "sql.resuming.shell_lines.",  # of the programs that a script runs
 )
 ONLY_WHILE_CONNECTING = ("driver.", "commands.framework.call.Call.", "commands.framework.security.")
 ONLY_IF_THE_COMMAND_HAS_IT = {

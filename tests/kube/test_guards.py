@@ -130,6 +130,6 @@ def test_the_prompt_names_values_and_asks(live: Running, tmp_path: Path) -> None
             terminal.type(sql + ENTER)
             terminal.expect("Go on?")
             terminal.type("n" + ENTER)
-            terminal.expect("cancelled")
+            terminal.expect("the statement was not run")
             terminal.prompt()
     assert live.revision() == 3
