@@ -32,6 +32,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pytest
 
 from dqshell.driver.transport.stream import Stream
+from dqshell.wire.framing import FAILURE
 from tests.aftermath.check import on_leader
 from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS, running_sandbox, server_version
@@ -53,6 +54,7 @@ FAILOVER, LOST_REQUEST, LOST_ANSWER, INTERRUPT = "failover", "lost request", "lo
 _NEVER = 1 << 60  # a moment that no run reaches
 _MOST_CONTINUATIONS = 3
 _ANSWER_SECONDS = 10.0
+_HEADER_BYTES, _TYPE_OFFSET = 8, 4  # of a response
 # How dqshell says that it does not go on, and why.
 _REFUSALS = re.compile(r"cannot be resumed|would be wrong here")
 
@@ -66,10 +68,14 @@ class Verdict(NamedTuple):
 
 class Failover:
     """Moves the leadership at the request with this number. With LOST_REQUEST the connection ends in its place, and
-    with LOST_ANSWER after the node has answered. It also counts the requests."""
+    with LOST_ANSWER after the node has answered. It also counts the requests.
+
+    `was_applied`: the lost answer was a success. A write may first be refused, and tell the size of the database.
+    """
 
     def __init__(self, cluster: Sandbox, kind: str = FAILOVER, number: int = _NEVER) -> None:
         self.requests = 0
+        self.was_applied = False
         self._cluster = cluster
         self._kind = kind
         self._number = number
@@ -88,6 +94,7 @@ class Failover:
             if self._kind == LOST_ANSWER:
                 sent = send(stream, data, timeout)
                 select.select([stream._socket], [], [], _ANSWER_SECONDS)
+                self.was_applied = stream._socket.recv(_HEADER_BYTES, socket.MSG_PEEK)[_TYPE_OFFSET] != FAILURE
             if self._kind != FAILOVER:
                 ended, peer = socket.socketpair()
                 with ended, peer:
@@ -205,15 +212,16 @@ def try_script(cluster: Sandbox, seed: int) -> Verdict:
 
         trial = Trial(cluster, script, Path(directory, "disturbed"))
         place = chance.random()
+        failover = Failover(cluster, kind, 1 + int(place * requests.requests))
         if kind == INTERRUPT:
             done = trial.run(around=Interrupt(1 + int(place * (_NEVER - looks._left))))
         else:
-            done = trial.run(around=Failover(cluster, kind, 1 + int(place * requests.requests)).watching())
+            done = trial.run(around=failover.watching())
         outcome = RESUMED if done.code else UNSTOPPED
         for _ in range(_MOST_CONTINUATIONS):
             if not done.code:
                 break
-            following = trial.follow(done, was_applied=kind in (LOST_ANSWER, INTERRUPT))
+            following = trial.follow(done, was_applied=kind == INTERRUPT or failover.was_applied)
             if following is None:
                 return verdict(WRONG if script.is_ordinary else REFUSED, trial.story)
             done = following
