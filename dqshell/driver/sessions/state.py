@@ -6,7 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from time import monotonic
 
-from ...errors import DatabaseError, NotSent
+from ...errors import Cancelled, DatabaseError, NotSent
+from ...system.interrupts import note
 from ...system.log import Logger
 from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
@@ -109,9 +110,8 @@ class State:
 
     def _check_after_pause(self, connection: Connection) -> None:
         """The members are asked for first, because a node still knows them if it leads no longer."""
-        may_read = not (
-            self.transaction.is_open or self.link.is_bare
-        )  # reading could make it impossible to write later
+        # A read inside a transaction could make it impossible to write later.
+        may_read = not (self.transaction.is_open or self.link.is_bare)
         question = QuerySql(0, SCHEMA_VERSION) if may_read else Leader()
         connection.foresee((Cluster(), 0), (question, 0))
         self.link.follow_members(connection)
@@ -131,6 +131,9 @@ class State:
                 self.link.follow_members(connection)
             except DatabaseError as error:
                 self.drop_if_closed(error)
+            except Cancelled:  # the statement has succeeded, so the interrupt is for whatever comes next
+                self.drop_if_closed(NotSent("interrupted", node=connection.address))
+                note()
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,

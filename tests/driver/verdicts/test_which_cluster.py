@@ -8,13 +8,13 @@ from dqshell.cluster.status.health import for_a_majority
 from dqshell.cluster.status.lookup import look_at_all
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
-from dqshell.driver import SPARE, Limits, Listener, ServerInfo, Session
+from dqshell.driver import SPARE, Connection, Limits, Listener, ServerInfo, Session
 from dqshell.driver.routing import link
 from dqshell.driver.routing.cluster_cache import Remembered
 from dqshell.driver.routing.cluster_identity import descends_from, same_cluster
 from dqshell.driver.routing.databases import find
 from dqshell.driver.routing.known_cluster import KnownCluster
-from dqshell.errors import NoLeader, Refused
+from dqshell.errors import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
 from tests.driver.landscape import Landscape, address, members
 from tests.driver.nodes import wait_until
@@ -161,6 +161,24 @@ def test_after_a_pause_a_node_that_leads_no_longer_still_tells_the_members(land)
         land.run("A d e", "d")
         session._state.link.connection.last_used -= 60
         assert session.run(INSERT).node == address("d")
+
+
+@pytest.mark.parametrize(("sql", "rows", "stored"), [("SELECT 5", [(5,)], 0), (INSERT, [], 1)])
+def test_an_interrupt_of_the_question_for_the_members_leaves_a_statement_its_result(
+    land, monkeypatch, sql, rows, stored
+):
+    def interrupted(connection):
+        connection.close()
+        raise Cancelled("interrupted")
+
+    noted = []
+    land.run("A b c", "a")
+    with session_on(land, "a") as session:
+        session.connect()
+        monkeypatch.setattr(Connection, "cluster", interrupted)
+        monkeypatch.setattr("dqshell.driver.sessions.state.note", lambda: noted.append(True))
+        assert (session.run(sql).fetchall(), noted, session.node) == (rows, [True], None)
+    assert len(land.ours.rows) == stored
 
 
 def test_the_old_list_of_a_removed_node_leads_to_the_present_members(land):
