@@ -465,7 +465,7 @@ class Console(Listener):
 
     @property
     def _ways_to_decline(self) -> tuple[str, ...]:
-        """Those that count if they are typed in advance. Enter alone is one, or the next line would be for nobody."""
+        """The answers that mean no if they are typed in advance. An empty line does, because no is the default."""
         return (*NO, "")
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:

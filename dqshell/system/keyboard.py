@@ -24,7 +24,7 @@ LONGEST_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest o
 _USUAL_PAUSE_SECONDS = 0.02
 _PATIENT_PAUSE_SECONDS = 0.1
 _PIECE_BYTES = 1000  # so much at once is no typing
-_MOST_BYTES = 1 << 27  # that are collected, in case that the input never ends
+_MAX_COLLECTED_BYTES = 1 << 27  # that are collected, in case that the input never ends
 _READ_BYTES = 1 << 16
 
 _LINE_END = re.compile(rb"\r\n?|\n|\x04")
@@ -74,7 +74,7 @@ class Keyboard:
             arrived = bytearray(self._read(0.0))
             if was_editing:
                 self._check_length(arrived)
-            while len(arrived) < _MOST_BYTES:
+            while len(arrived) < _MAX_COLLECTED_BYTES:
                 if len(arrived) >= _PIECE_BYTES or _SEVERAL_LINES.search(arrived):
                     pause = _PATIENT_PAUSE_SECONDS if patiently else _USUAL_PAUSE_SECONDS
                 piece = self._read(pause)

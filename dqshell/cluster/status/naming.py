@@ -21,9 +21,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol, TypeVar
 
+from ...driver.routing.cluster_identity import FIRST_IDS
+
 SELF = "self"
 
-_FIRST_IDS = (1, 0x2DC171858C3155BE)  # of the node that has founded a cluster: in libdqlite, and in go-dqlite
 
 # Generated ids are random numbers of 64 bits. Smaller ones were counted or chosen, so 4 and 41 may both be in use.
 _SMALLEST_GENERATED_ID = 1 << 32
@@ -154,7 +155,7 @@ def _by_sandbox_number(word: str, nodes: Sequence[_Node]) -> list[_Node]:
     if not word.isdecimal() or not by_port:
         return []
     first_port = min(by_port)
-    if by_port[first_port].id not in (None, *_FIRST_IDS):
+    if by_port[first_port].id not in (None, *FIRST_IDS):
         return []  # the first node is gone, so there is nothing to count from
     node = by_port.get(first_port + int(word) - 1)
     if node is None or (node.id is not None and not _has_generated_id(node)):

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ..framework.dot_command import Shell
     from .resumable import Use
 
-_MOST_WITHHELD = 20  # numbers that are remembered for a script
+_MAX_WITHHELD_NUMBERS = 20  # numbers that are remembered for a script
 _ERROR_SWITCHES = ("bail", "\\set", "\\unset")
 
 Fingerprint = tuple[int, int, int] | None
@@ -155,7 +155,7 @@ class Resuming:
             ledger.obstruct(f"the setting at {ledger.where()} has failed, and would take effect in another run")
         reason = f"the last run went on after the error at {ledger.where()}, so the rest would run twice"
         for first in self._shell.position.began, ledger.number + 1:
-            if len(self._gone_past) < _MOST_WITHHELD:
+            if len(self._gone_past) < _MAX_WITHHELD_NUMBERS:
                 self._gone_past.setdefault(first, reason)
 
     def failed(self) -> None:
@@ -166,7 +166,7 @@ class Resuming:
 
     def _withhold(self, first: int, reason: str) -> str:
         """Let a later run refuse this number. Returns the reason."""
-        if len(self._withheld) < _MOST_WITHHELD:
+        if len(self._withheld) < _MAX_WITHHELD_NUMBERS:
             self._withheld[first] = reason
             self._record().replace(self._withheld)
         return reason

@@ -12,7 +12,7 @@ from typing import Protocol
 
 MemberKey = tuple[int, str]
 
-_FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
+FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
 _MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand
 
 
@@ -70,12 +70,12 @@ def distinctive(members: Collection[MemberKey]) -> bool:
 def _is_first_node(member: MemberKey) -> bool:
     """Whether it has an id with which a node makes a cluster of itself."""
     id, _ = member
-    return id in _FIRST_IDS
+    return id in FIRST_IDS
 
 
 def _is_generated(member: MemberKey) -> bool:
     id, _ = member
-    return id >= _MIN_GENERATED_ID and id not in _FIRST_IDS
+    return id >= _MIN_GENERATED_ID and id not in FIRST_IDS
 
 
 def another_cluster(node: str, before: Iterable[Identified], now: Iterable[Identified]) -> str:

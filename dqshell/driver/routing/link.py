@@ -194,7 +194,7 @@ class Link:
     # The members change while the connection lasts.
 
     def members_are_old(self, at: float) -> bool:
-        """Whether it was due at this time to ask for them again."""
+        """Whether the list of members was old enough, at the time `at`, to be read again."""
         return at - self._has_members_since >= max(_MEMBERS_EVERY_ROUND_TRIPS * self.delay, _MIN_MEMBERS_SECONDS)
 
     def follow_members(self, connection: Connection) -> None:

@@ -19,7 +19,7 @@ from .needs import State
 from .shell_lines import files_printed
 from .upcoming import Nested, OutOfSight, Source
 
-_MOST_NESTED = 25  # levels of scripts
+_MAX_SCRIPT_DEPTH = 25  # levels of scripts
 
 Describe = Callable[[Ledger, Item, str], Nested | None]
 """Tells a ledger what an item of the script with this path does. Returns the items that it runs, if there are some."""
@@ -88,7 +88,7 @@ class Look:
 
     def _enter(self, nested: Nested) -> None:
         self._check_that_more_matters()
-        if self._depth == _MOST_NESTED:
+        if self._depth == _MAX_SCRIPT_DEPTH:
             raise OutOfSight
         self._depth += 1
         if nested.path:
