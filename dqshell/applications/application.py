@@ -14,8 +14,9 @@ from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError
 from ..system.shell_command import shell_command
-from .facts import Identities, Listed, Recovered, Service, Tables, UpgradeRequest
+from .facts import Identities, Listed, Recovered, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files
+from .services import Service
 
 # Names of columns and of settings whose values are secret, in every application.
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)

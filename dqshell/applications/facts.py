@@ -6,7 +6,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ..data_directory.configuration import StoredMember
-from ..system.shell_command import shell_command
 
 Tables = Mapping[str, Collection[str]]
 """The columns of a database's tables, by table."""
@@ -19,20 +18,6 @@ class UpgradeRequest:
     paths: tuple[str, ...]  # where to ask; the first one that is not answered with 404 is used
     tls_1_3: bool = False  # the server accepts no older TLS
     checks_host: bool = False  # it refuses a Host header that is not its own address, without saying so
-
-
-@dataclass(frozen=True)
-class Service:
-    """The commands that start, stop and restart an application on one machine; "" if unknown."""
-
-    start: str = ""
-    stop: str = ""
-    restart: str = ""
-
-    @classmethod
-    def snap(cls, name: str) -> Service:
-        """The commands for an application that is installed as this snap."""
-        return cls(*(shell_command("snap", verb, name) for verb in ("start", "stop", "restart")))
 
 
 @dataclass(frozen=True)

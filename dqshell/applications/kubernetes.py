@@ -11,8 +11,9 @@ from ..config.profiles import demand
 from ..config.schema import Setting
 from ..system.shell_command import shell_command, tool_command
 from .application import Application, force_if
-from .facts import Recovered, Service
+from .facts import Recovered
 from .member_files import MemberFiles, app_files
+from .services import Service
 
 _BACKEND = "var/kubernetes/backend"
 

@@ -33,12 +33,12 @@ from .facts import (
     Listed,
     MemberState,
     Recovered,
-    Service,
     Tables,
     TrustTable,
     UpgradeRequest,
 )
 from .member_files import MemberFiles
+from .services import Service, lxd_service
 
 if TYPE_CHECKING:
     import sqlite3
@@ -162,14 +162,7 @@ class _Family(Application):
         )
 
     def service(self, directory: str) -> Service:
-        if "/snap/" in directory:
-            return Service.snap(self.name)
-        unit = self.name
-        return Service(
-            start=shell_command("systemctl", "start", unit),
-            stop=shell_command("systemctl", "stop", f"{unit}.socket", unit),  # the socket would start it again
-            restart=shell_command("systemctl", "restart", unit),
-        )
+        return lxd_service(self.name, directory)
 
     def add_command(self) -> str:
         return tool_command(self.tool, "cluster", "add", "NAME")

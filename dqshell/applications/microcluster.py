@@ -23,9 +23,10 @@ from ..sqltext.quoting import text_literal
 from ..system import small_files
 from ..system.shell_command import tool_command
 from .application import Application, force_if, has_columns
-from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
+from .facts import Listed, Recovered, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
 from .member_files import MemberFiles, app_files
+from .services import Service
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
 _VERSIONS = ("schema_internal", "schema_external", "api_extensions")
