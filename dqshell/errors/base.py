@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
         reason: str
         advice: str
+        caution: str
         code: int | None
         node: str | None
         statement: str | None
@@ -74,6 +75,7 @@ class Error(Exception):
         effects    what became of the statement, its result and its transaction
         partial    how much of a larger work was done before, or None
         advice     what to do next, or ""; our code never compares it
+        caution    the beginning of the advice that no later advice replaces, such as why a statement was not retried
         code       the (extended) code of SQLite or dqlite, if a server sent one
         node       the address of the node
         statement  the SQL
@@ -99,6 +101,7 @@ class Error(Exception):
     may_still_run = False
     asks_for_rollback = False
     advice = ""
+    caution = ""
     meaning = ""
     context = ""
     details: tuple[str, ...] = ()
@@ -157,7 +160,7 @@ class Error(Exception):
         advice, unless other `advice` is given."""
         other = kind(self.reason, code=self.code, node=self.node, statement=self.statement, advice=advice)
         other.may_have_crashed = self.may_have_crashed
-        other.details = self.details
+        other.details, other.caution = self.details, self.caution
         other.__traceback__ = self.__traceback__
         return other.amended(*self.effects, context=self.context, partial=self.partial)
 
@@ -178,6 +181,8 @@ class Error(Exception):
         return name if self.code is None else f"{name} (code {self.code})"
 
     def _draw_conclusions(self) -> None:
+        if self.caution and not self.advice.startswith(self.caution):
+            self.advice = f"{self.caution}\n  {self.advice}".rstrip()
         if Effect.PART_IN_DOUBT in self.effects:
             self.outcome, self.exit_code = Outcome.UNKNOWN, ExitCode.UNKNOWN
         # What is known about one part of the work never settles a doubt about another part.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .quoting import folded_name
 from .statement import Statement, statements
 from .tokens import read_tokens
 
@@ -13,6 +14,7 @@ class Trigger:
     """The parts of a trigger that SQLite has accepted.
 
     event      "INSERT", "UPDATE" or "DELETE"
+    columns    the folded names after UPDATE OF; none if any column fires it
     is_after   it runs after the change, and not before it or in its place
     condition  the expression after WHEN, or ""
     steps      the statements of its body
@@ -23,6 +25,8 @@ class Trigger:
         keywords = [word.upper() for word in words]
         event_at = next(place for place, word in enumerate(keywords) if word in _EVENTS)
         self.event = keywords[event_at]
+        listed = words[event_at + 2 : keywords.index("ON", event_at)] if keywords[event_at + 1] == "OF" else []
+        self.columns = frozenset(folded_name(word) for word in listed if word != ",")
         self.is_after = keywords[event_at - 1] == "AFTER"
         # BEGIN is no reserved word, so a table or column may have that name.
         body_at = event_at + 2

@@ -7,6 +7,7 @@ It shows what dqshell concludes from an answer. That real nodes give these answe
 from __future__ import annotations
 
 import errno
+import re
 import sqlite3
 import struct
 from contextlib import closing
@@ -42,6 +43,7 @@ class Fault:
 
     runs     the node has run the request all the same
     deposes  the next node leads afterwards
+    ends     the node cannot be reached afterwards
     pages    how many pages of a result arrive first
     then     is called when it happens
     """
@@ -49,6 +51,7 @@ class Fault:
     answer: Any
     runs: bool = False
     deposes: bool = False
+    ends: bool = False
     pages: int = 0
     then: Callable[[], object] = bool
 
@@ -84,7 +87,7 @@ _TIMED = (
     *("driver.sessions.exactly_once.in_doubt", "driver.sessions.sending"),
     *("cluster.leadership.leadership_round", "system.deadline"),
     *("cluster.readiness.write_probe", "cluster.status.probe"),
-    *("driver.sessions.large_loads", "driver.sessions.retry_rule"),
+    *("driver.sessions.large_loads", "driver.sessions.retry_rule", "driver.sessions.evidence", "driver.sessions.run"),
 )
 
 
@@ -309,12 +312,16 @@ class _Stream:
             self._coming.append(messages.encode(fault.answer) if isinstance(fault.answer, Failure) else fault.answer)
         if fault.deposes:
             cluster.depose()
+        if fault.ends:
+            cluster.down.add(self._address)
         fault.then()
 
     def _text_of(self, request: Any) -> str:
         match request:
             case messages.QuerySql() if request.sql.startswith("EXPLAIN QUERY PLAN"):  # which does not run the query
                 return f"EXPLAIN QUERY PLAN of {len(request.sql)} characters"
+            case messages.QuerySql() if re.match(r"EXPLAIN +(SELECT|VALUES|WITH)", request.sql):
+                return f"EXPLAIN of {len(request.sql)} characters"
             case messages.ExecSql() | messages.QuerySql():
                 return request.sql
             case messages.Exec():

@@ -397,7 +397,7 @@ class Interpreter:
         before = self.recent.latest
         try:
             if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
-                session.retry_rule.check_next(Statement(sql))
+                session.retry_rule.check_next(Statement(sql), session.transaction.has_changes)
             is_typed = not self.reads_script
             self._executor.run_statement(sql, params, self.position.place, is_typed=is_typed, behind=behind)
         except (Error, Cancelled) as error:

@@ -20,7 +20,7 @@ from ...sqltext.statement import Statement
 from ...wire.values import Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from ..sessions.sending import BulkWork
+from ..sessions.bulk_work import BulkWork
 from ..sessions.session import Session
 from .pack import Pack
 
@@ -109,6 +109,7 @@ class InsertStatement(BulkWork):
             if count not in self._statements:
                 self._statements[count] = Statement(self.sql(count))
             self._to_send = deque(same_size)
+            self.requests = len(self._to_send)
             self.session.run(self._statements[count], self)
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:

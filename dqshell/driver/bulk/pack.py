@@ -8,10 +8,11 @@ from itertools import chain
 
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.statement import Statement
+from ...sqltext.target import StatementTarget
 from ...wire.values import FLOAT, HOLE, NULL, TEXT, Encoded, Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from ..sessions.sending import BulkWork
+from ..sessions.bulk_work import BulkWork
 
 Origin = Callable[[int], object]
 
@@ -129,6 +130,19 @@ class OneRequest(BulkWork):
             if error.survives:
                 self._take_back(connection)
             raise
+
+    def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:
+        return [(text, 1) for text in self.texts]
+
+    def continues(self, earlier: BulkWork) -> bool:
+        """Whether it only inserts plain values, and only into tables that the earlier request has filled."""
+        tables = self._tables_filled()
+        return isinstance(earlier, OneRequest) and None not in tables and tables <= earlier._tables_filled()
+
+    def _tables_filled(self) -> set[StatementTarget | None]:
+        """The target of each INSERT of plain values, and None for any other statement."""
+        statements = map(Statement, self.texts)
+        return {one.target if one.verb == "INSERT" and not one.mentions("select") else None for one in statements}
 
     def _take_back(self, connection: Connection) -> None:
         try:

@@ -102,12 +102,13 @@ class Exchange:
     is never mistaken for the answer to a later request.
 
         timeout    seconds for each step, unless a `reply_timeout` is given for the request
-        last_used  when the last answer came
+        last_used  when the last answer came; `last_sent`: when the last request was sent
         requests   how many were sent, at least in part; `bytes_sent` is their size
         cleanup    sees to results that nobody reads, if the server needs that
         discarded  how many bytes of those have arrived
 
     `is_streaming`: the first rows of a result have arrived, and more are to come.
+    `was_unacknowledged`: when the connection failed, the node lacked a part of the request, or its machine was gone.
     """
 
     trace_file: ClassVar[TraceFile | None] = None  # the program's; without it, TRACE_VARIABLE may name one
@@ -115,10 +116,10 @@ class Exchange:
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
         self.address = address
         self.timeout = timeout
-        self.last_used = monotonic()
+        self.last_used = self.last_sent = monotonic()
         self.requests = self.bytes_sent = self.discarded = 0
         self.cleanup: Cleaner | None = None
-        self.is_streaming = False
+        self.is_streaming = self.was_unacknowledged = False
         self._stream = _traced(stream, address)
         self._step = timeout  # `timeout` is changed for single requests
         self._silence: Silence | None = None
@@ -156,6 +157,7 @@ class Exchange:
         """`failure`: why nothing more can be read."""
         if self._closed:
             return
+        self.was_unacknowledged = self._awaiting and self._lacks_acknowledgement()
         cleanup = self.cleanup if self.has_unread_results else None
         if cleanup is None:
             self.close_socket()
@@ -164,6 +166,16 @@ class Exchange:
         self._reader = FrameReader()  # frees the buffer, which may be very large
         if cleanup is not None:
             cleanup.close(self, failure)
+
+    def _lacks_acknowledgement(self) -> bool:
+        """A machine acknowledges packets even while its node is busy, until the node's buffer is full."""
+        tcp = self._stream.tcp
+        with suppress(OSError):
+            if tcp is not None:
+                counters = tcp.counters()
+                # Of several requests, the node may be running the first one.
+                return counters.is_stuck or (counters.unsent > 0 and not self._ahead)
+        return False
 
     def close_socket(self) -> None:
         self._stream.close()
@@ -239,6 +251,7 @@ class Exchange:
         self.requests += 1
         self.bytes_sent += len(data)
         self._request_size = len(data)
+        self.last_sent = monotonic()
         self._write(data, reply_timeout)
         self._greeting = b""
 

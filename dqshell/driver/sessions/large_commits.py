@@ -46,7 +46,7 @@ from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
 from ...wire.values import Params
 from ..node.connection import Connection, Meanwhile, Unsent
 from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
-from ..quirks.releases import DIES_OF_READERS, KEEPS_LOST_COMMITS, KEEPS_TRANSACTIONS, Releases
+from ..quirks.releases import KEEPS_LOST_COMMITS, Releases
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
 
@@ -100,11 +100,6 @@ class LargeCommits:
         self._was_measured = False  # whether `_rows_before` includes the present transaction
         self._unanswered: tuple[str, Error] | None = None  # the node and the error of a commit that is not settled
 
-    @property
-    def pages(self) -> int:
-        """The size of the database at the last look; 0 on a server that needs none."""
-        return self._pages_before
-
     def _is_exposed(self, members: Sequence[ServerInfo], flaw: Releases) -> bool:
         if self._is_off or not self._link.kind.may(flaw):
             return False
@@ -112,9 +107,7 @@ class LargeCommits:
 
     def questions(self, members: Sequence[ServerInfo]) -> tuple[str, ...]:
         """What `connected` will ask, so that it can be sent along with the opening of the database."""
-        # large_loads.py uses the size, too. It does without on servers where each query needs a vote first.
-        is_for_loads = self._is_exposed(members, DIES_OF_READERS) and not self._link.kind.may(KEEPS_TRANSACTIONS)
-        return (_MEASURE,) if is_for_loads or self._is_exposed(members, KEEPS_LOST_COMMITS) else ()
+        return (_MEASURE,) if self._is_exposed(members, KEEPS_LOST_COMMITS) else ()
 
     def connected(self, connection: Connection) -> None:
         """Learn the size of the database. If that fails, it counts as empty."""

@@ -4,7 +4,7 @@ Beside a long reader, or short ones that overlap, a node aborts once 33 MB are w
 They follow the leadership, so a load that simply went on would end one voter after another.
 
 A load is work that goes on with the next leader by itself: an import, a restore, a script, `executemany`, and
-`run_transaction`. Single statements of a program or a person are never held back.
+`run_transaction`. Only a load that has got the warning is held back, and never a single statement.
 """
 
 from __future__ import annotations
@@ -49,7 +49,6 @@ class Load:
         self._link = link
         self._expected = 0  # bytes of the whole load, if they are known
         self._written = 0.0  # bytes so far, without the trickle up to `_counted_at`
-        self._computed = 0.0  # the same for rows that the server has computed; too rough to warn of
         self._counted_at = 0.0
         self._bytes_sent = 0  # by the present connection, at its last statement that was counted
         self._has_warned = False
@@ -64,7 +63,7 @@ class Load:
         if not self.is_running:
             connection = self._link.connection
             self._bytes_sent = connection.bytes_sent if connection else 0
-            self._written = self._computed = 0.0
+            self._written = 0.0
             self._failed = ""
         self.is_running, self._expected = True, max(expected, self._expected)
         try:
@@ -91,36 +90,38 @@ class Load:
             "meanwhile, in long or overlapping transactions. To be safe, stop the programs that use it"
         )
 
-    def count(self, connection: Connection, sql: str, rows: int, pages: int) -> None:
-        """A statement has changed so many rows, in a database of so many pages. Count what was sent for it."""
+    def count(self, connection: Connection) -> None:
+        """Count what was sent for a write that has succeeded."""
         self.add(connection.bytes_sent - self._bytes_sent)
         self._bytes_sent = connection.bytes_sent
-        if rows > len(sql):  # so the server has computed them, and each may have a page to itself
-            self._computed += min(rows, pages) * PAGE
 
     def add(self, size: float) -> None:
         """Count so many bytes, and warn if they make the load large."""
         now = monotonic()
         trickle, self._counted_at = _TRICKLE * (now - self._counted_at), now
         self._written = max(self._written - trickle, 0.0) + size
-        self._computed = max(self._computed - trickle, 0.0)
         if warning := self.take_warning(self._size):
             self._link.listener.warning(warning)
 
     def connected(self) -> None:
         self._bytes_sent = 0
 
-    def lost(self, error: DatabaseError) -> None:
-        """The connection has failed. A node that has said why, as in a transfer, is alive."""
+    def lost(self, error: DatabaseError, was_idle: bool) -> None:
+        """The connection has failed. A node that has said why, as in a transfer, is alive.
+
+        One that has closed an idle connection was stopped in order if another leads already, as after a drain.
+        """
         link = self._link
         has_answered = error.code is not None or isinstance(error, NotLeader)
-        if self.is_running and link.address and not has_answered and link.kind.may(DIES_OF_READERS):
+        if not (self.is_running and link.address and self._has_warned) or has_answered:
+            return
+        if not (was_idle and link.other_leader()):
             self._failed, self._deadline = link.address, None
             self._has_named_cause = False
 
     @property
     def must_wait(self) -> bool:
-        return self.is_running and bool(self._failed) and self._size + self._computed > LARGE
+        return self.is_running and bool(self._failed) and self._has_warned and self._size > LARGE
 
     def stopped_by(self, error: Error) -> None:
         """If it ends before it could `wait`, as when no leader is left, the error does not name the likely cause."""

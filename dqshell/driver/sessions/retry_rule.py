@@ -3,11 +3,14 @@
 outcome.py makes sure that nothing is applied twice. This module makes sure that what may have stopped one node is not
 carried to the next, because a cluster of three does not survive the second.
 
-    while it had the statement, the node                the work goes on
-    refused it, or was cut off by the network           yes
-    fell silent, or stopped it in a change of leader    only if its estimate is small (see cost/estimate.py)
-    ended after a silence                               the same
-    ended at once                                       see node/crashes.py; never if the guards were off (`unsafe`)
+First, what was seen counts. A statement is no suspect if
+
+    - the node has answered it, even with an error, or answers again;
+    - the node has closed the connection at once, or its machine has never acknowledged the request;
+    - the same statement, or the batch before it, has just finished quickly (see evidence.py).
+
+Otherwise it goes on only if an upper bound of its work is small (see bound/). What has no bound counts as long.
+A crash is for node/crashes.py to judge, unless the guards against crashes were off (`unsafe`).
 
 A large load can end a node although each of its statements is harmless. That is not the fault of the load alone, so it
 is only held back until the cluster can afford another failure (see large_loads.py).
@@ -21,84 +24,102 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from ...errors import (
-    ConnectionDropped,
-    DatabaseError,
-    Error,
-    NoAnswer,
-    NoLeader,
-    NotSent,
-    Refused,
-    StoppedByServer,
-    TimedOut,
-)
+from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
 from ...system.log import Logger
 from ...wire.rows import Page
-from ...wire.values import Value
-from ...wording import listed, millions
+from ...wire.values import Params, Value
 from ..node.connection import Connection
+from ..quirks.releases import WAITS_FOR_STATEMENTS
 from ..routing.link import Link
 from ..routing.network import Listener
+from .bulk_work import BulkWork
+from .evidence import QUICK_SECONDS, Changes, QuickRuns
 
 if TYPE_CHECKING:
     from ...sqltext.schema import Query
 
 _log = Logger(__name__)
 
-_FEW_ROWS = 1_000_000  # a node examines so many before the others miss it
-_AT_ONCE = 1.0  # seconds; a node that ends sooner was not worn down by the statement
-_LOOK = 1.0  # seconds for a node to show that it answers again
+_ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
 _ATTEMPTS = 6  # for one piece of work, if the leadership keeps moving
 _DEATHS = 2  # connections that may die during it; the second is no coincidence
 
-_CANNOT_JUDGE = "its cost cannot be estimated"
-
 
 @dataclass
 class Suspect:
-    """A statement that `node` had when it stopped answering.
+    """What `node` had when it stopped answering, without the statements that are known to be quick.
 
-    sent_along     the queries that were sent in advance; the node may have come to any of them
-    after_changes  its transaction had changes, which no other node has
-    grounds        why it may be the cause; "" if it cannot be, and None until that is known
+    parts       the SQL of the statement, or of each one in a batch, with how often it was to run
+    params      the values of a single statement
+    sent_along  the queries that were sent in advance; the node may have come to any of them
+    changes     the earlier writes of its transaction
+    grounds     why it may be the cause; "" if it cannot be, and None until that is known
     """
 
     node: str
-    statement: Statement
+    parts: Sequence[tuple[str, int]]
     params: Sequence[Value]
     sent_along: Sequence[str]
-    after_changes: bool
+    changes: Changes
     grounds: str | None = None
 
 
 class RetryRule:
-    """Judges the statements of the session that has this `link`. `suspect` is the latest one that needs it."""
+    """Judges the statements of the session that has this `link`. `suspect` is the latest one that needs it.
+
+    `had_changes` always says whether the transaction of a statement had changes before it.
+    """
 
     def __init__(self, link: Link, unsafe: bool) -> None:
         self.suspect: Suspect | None = None
         self._link = link
         self._unsafe = unsafe
+        self._quick = QuickRuns()
+        self._changes = Changes()
 
-    def note(
+    def finished(self, statement: Statement, params: Params | BulkWork, seconds: float, rows_changed: int) -> None:
+        """The statement has succeeded, and all its rows have arrived."""
+        if isinstance(params, BulkWork):
+            self._quick.add_batch(params, seconds / params.requests)
+        elif isinstance(params, (list, tuple)) and not statement.control:
+            self._quick.add(statement, params, seconds, rows_changed)
+
+    def wrote(self, statement: Statement, params: Params | BulkWork, had_changes: bool) -> None:
+        """The statement has made changes in the open transaction."""
+        if not had_changes:
+            self._changes = Changes()
+        self._changes.add(_parts(statement, params), statement.changes_rows)
+
+    def failed(
         self,
         error: DatabaseError,
         connection: Connection,
         statement: Statement,
-        params: Sequence[Value],
-        after_changes: bool,
+        params: Params | BulkWork,
+        had_changes: bool,
     ) -> None:
         """The statement has failed on this connection."""
         if statement.control or not connection.closed:
             return
-        suspect = Suspect(connection.address, statement, params, connection.queries_ahead, after_changes)
+        values = params if isinstance(params, (list, tuple)) else ()
+        suspect = Suspect(connection.address, (), values, (), self._changes if had_changes else Changes())
         if error.may_have_crashed and self._unsafe:
             suspect.grounds = "it was sent without the checks for what crashes a node"
             self.suspect = suspect
         elif _may_have_been_running(error, connection, statement):
-            self.suspect = suspect
+            if not self._was_quick(statement, params):
+                suspect.parts = _parts(statement, params)
+            suspect.sent_along = [sql for sql in connection.queries_ahead if not self._quick.has(sql, ())]
+            if suspect.parts or suspect.sent_along:
+                self.suspect = suspect
+
+    def _was_quick(self, statement: Statement, params: Params | BulkWork) -> bool:
+        if isinstance(params, BulkWork):
+            return self._quick.has_batch_before(params)
+        return isinstance(params, (list, tuple)) and self._quick.has(statement.sql, params)
 
     def objection(self) -> str:
         """The advice if the suspect must not be sent again; "" if it may. Raises NoLeader."""
@@ -106,8 +127,8 @@ class RetryRule:
         if suspect is None:
             return ""
         if suspect.grounds is None:
-            with _next_leader(self._link) as query:
-                suspect.grounds = _why_suspected(suspect, query)
+            grounds = _why_long(self._link, suspect)
+            suspect.grounds = "" if grounds and self._answers_again(suspect.node) else grounds
             _log.info("the statement %s have stopped %s", "may" if suspect.grounds else "cannot", suspect.node)
         if not suspect.grounds:
             return ""
@@ -117,18 +138,17 @@ class RetryRule:
             f"If {suspect.node} does not come back, kill its process and start it again."
         )
 
-    def check_next(self, statement: Statement) -> None:
+    def check_next(self, statement: Statement, had_changes: bool) -> None:
         """For a script that goes on after errors, and may have the same mistake in many lines: refuse another long
         statement while the node of the first one is missing. Raises Refused, NoLeader."""
         suspect = self.suspect
-        if suspect is None or not statement.mentions("from") or not self.objection():
+        if suspect is None or statement.control or not self.objection():
             return
-        with _next_leader(self._link) as query:
-            reason = _why_long(statement, (), query)
-        is_repeated = statement.reads and statement.sql == suspect.statement.sql
-        if not reason or (reason is _CANNOT_JUDGE and not is_repeated):
+        changes = self._changes if had_changes else Changes()
+        reason = _why_long(self._link, Suspect(suspect.node, [(statement.sql, 1)], (), (), changes))
+        if not reason:
             return
-        if self._answers(suspect.node):
+        if self._answers_again(suspect.node):
             self.suspect = None
             return
         raise Refused(
@@ -137,13 +157,14 @@ class RetryRule:
             statement=statement.sql,
         )
 
-    def _answers(self, node: str) -> bool:
+    def _answers_again(self, node: str) -> bool:
+        """Whether the node is done with the statement. Newer ones answer beside it, but only as long as they lead."""
         try:
-            with self._link.network.connect(node, _LOOK) as connection:
-                connection.leader()
+            with self._link.network.connect(node, _ANSWER_SECONDS) as connection:
+                leads = connection.leader().address == node
         except DatabaseError:
             return False
-        return True
+        return not (leads and self._link.kind.may(WAITS_FOR_STATEMENTS))
 
 
 class Attempts:
@@ -172,7 +193,7 @@ class Attempts:
     def check(self, error: Error) -> None:
         """Raise the error, with the reason in its advice, if the work may have stopped a node. Raises NoLeader."""
         if objection := self.objection():
-            raise error.amended(advice=objection) from None
+            raise error.amended(advice=objection, caution=objection) from None
 
     def objection(self) -> str:
         """As RetryRule.objection, for the statements of this work."""
@@ -181,17 +202,21 @@ class Attempts:
         return self._rule.objection()
 
 
+def _parts(statement: Statement, params: Params | BulkWork) -> Sequence[tuple[str, int]]:
+    return params.parts(statement) if isinstance(params, BulkWork) else [(statement.sql, 1)]
+
+
 def _may_have_been_running(error: DatabaseError, connection: Connection, statement: Statement) -> bool:
     """Whether the node may have been kept busy by what it was sent."""
-    if isinstance(error, ConnectionDropped):
+    if isinstance(error, ConnectionDropped) or connection.was_unacknowledged:
         return False
     if isinstance(error, NotSent):
         if statement.verb == "DELETE":  # one of our own queries may have had its condition (see cascades.py)
             return bool(connection.query_sql)
         return statement.reads and bool(connection.queries_ahead)  # a script would go on to them
     if error.may_have_crashed:  # it ran out of memory, or somebody has killed it for being stuck
-        return monotonic() - connection.last_used >= _AT_ONCE
-    return isinstance(error, (NoAnswer, TimedOut, StoppedByServer))
+        return monotonic() - max(connection.last_used, connection.last_sent) >= QUICK_SECONDS
+    return isinstance(error, (NoAnswer, TimedOut))
 
 
 @contextmanager
@@ -199,6 +224,7 @@ def _next_leader(lost: Link) -> Iterator[Query]:
     """Runs queries on a connection of its own, so that neither the session nor its user notices them."""
     link = Link(lost.cluster, lost.database, lost.limits, lost.network, Listener(), lost.cluster.same_cluster_only)
     link.members, link.before = lost.members, lost.before
+    link.settings = dict(lost.settings)  # some change the plan, or what a write sets off
 
     def query(sql: str, params: Sequence[Value]) -> Page:
         return link.get().query(sql, params).fetchall()
@@ -206,35 +232,23 @@ def _next_leader(lost: Link) -> Iterator[Query]:
     try:
         yield query
     finally:
-        link.drop("the estimate is done", quietly=True)
+        link.drop("the bound is known", quietly=True)
 
 
-def _why_suspected(suspect: Suspect, query: Query) -> str:
-    """Why it may have stopped its node; "" if it cannot have. Raises NoLeader."""
-    if reason := _why_long(suspect.statement, suspect.params, query, suspect.after_changes):
-        return reason
-    for sql in dict.fromkeys(suspect.sent_along):
-        if reason := _why_long(Statement(sql), (), query):
-            return f"a later query was sent along with it, and {reason}"
-    return ""
-
-
-def _why_long(statement: Statement, params: Sequence[Value], query: Query, after_changes: bool = False) -> str:
-    """Why the statement may run for long; "" if it cannot. Raises NoLeader."""
-    from ..cost.estimate import estimate  # only a failure needs it
+def _why_long(link: Link, suspect: Suspect) -> str:
+    """Why it may run for long; "" if it cannot. Raises NoLeader."""
+    from ..bound.verdict import Verdicts  # only a failure needs it
 
     try:
-        cost = estimate(query, statement, params)
+        with _next_leader(link) as query:
+            verdicts = Verdicts(query, suspect.changes.statements, suspect.changes.is_complete)
+            if reason := verdicts.why_long(suspect.parts, suspect.params):
+                return reason
+            for sql in dict.fromkeys(suspect.sent_along):
+                if reason := verdicts.why_long([(sql, 1)]):
+                    return f"a later query was sent along with it, and {reason}"
     except NoLeader:
         raise
-    except DatabaseError:
-        cost = None
-    if cost is None:
-        return _CANNOT_JUDGE
-    if cost.rows > _FEW_ROWS:
-        tables = f" of {listed([repr(name) for name in dict.fromkeys(cost.tables)])}" if cost.tables else ""
-        what = "combinations of rows" if len(cost.tables) > 1 else "rows"
-        return f"it examines {millions(cost.rows)} {what}{tables}"
-    if after_changes and len(cost.tables) > 1:
-        return "it combines all rows of tables that its transaction may have filled"
+    except DatabaseError as error:
+        return f"its work could not be checked ({error.message})"
     return ""

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
+from time import monotonic
 
 from ...errors import (
     Busy,
@@ -39,9 +40,10 @@ from ..node.signals import is_from_handler, with_outcome
 from ..routing.reply import Result
 from .background import Keeper
 from .binding import bound
+from .bulk_work import BulkWork
 from .outcome import Retries, kind_of
 from .retry_rule import Attempts
-from .sending import BulkWork, Phase, Sender
+from .sending import Phase, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
 
@@ -74,8 +76,9 @@ class Run:
         result = None
         try:
             try:
-                result = self._on_a_leader(self._check_and_bind(params))
-                self._after_success(result)
+                values = self._check_and_bind(params)
+                result = self._on_a_leader(values)
+                self._after_success(result, values)
                 self._state.follow_members(self._sender.begun)
                 return result
             except Error as error:
@@ -163,8 +166,13 @@ class Run:
         return connection
 
     def _note_failure(self, error: DatabaseError, connection: Connection, params: Params | BulkWork) -> None:
-        values = params if isinstance(params, (list, tuple)) else ()
-        self._state.retry_rule.note(error, connection, self._statement, values, self._sender.had_changes)
+        self._state.retry_rule.failed(error, connection, self._statement, params, self._sender.had_changes)
+
+    def _note_end(self, params: Params | BulkWork, rows_changed: int = 0) -> None:
+        connection = self._state.link.connection
+        if connection is not None:
+            begun = min(self._sender.begun, connection.last_sent)  # a query may have been sent in advance
+            self._state.retry_rule.finished(self._statement, params, monotonic() - begun, rows_changed)
 
     def _prepare_retry(self, error: DatabaseError) -> None:
         self._sender.phase = Phase.UNSENT
@@ -187,17 +195,21 @@ class Run:
         if isinstance(verdict, NotApplied) and not cause.may_have_crashed and not isinstance(cause, TimedOut):
             with suppress(NoLeader):
                 objection = self._attempts.objection()
-        return verdict.amended(advice=objection) if objection else verdict
+        return verdict.amended(advice=objection, caution=objection) if objection else verdict
 
     # The end of the statement.
 
-    def _after_success(self, result: Result) -> None:
+    def _after_success(self, result: Result, params: Params | BulkWork) -> None:
         state, statement = self._state, self._statement
         state.counters.succeeded(statement, result)
+        if self._sender.unread_rows is None:
+            self._note_end(params, result.rows_affected or 0)
         if statement.reads:
             return
+        if state.transaction.has_changes and not statement.control:
+            state.retry_rule.wrote(statement, params, self._sender.had_changes)
         if state.load.is_running and state.link.connection is not None:
-            state.load.count(state.link.connection, statement.sql, result.rows_affected or 0, state.commits.pages)
+            state.load.count(state.link.connection)
         if not state.transaction.is_open and state.link.connection is not None:
             state.commits.finish(state.link.connection)
         if state.temporary.are_there or statement.makes_temporary:
@@ -263,6 +275,7 @@ class Run:
             for page in rows:
                 self._keeper.idle.has_fetched = True
                 yield page
+            self._note_end(params)
         except DatabaseError as error:
             if rows is not state.rows:  # another statement was run in the meantime, and discarded these rows
                 raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql, advice=NotApplied.advice) from None

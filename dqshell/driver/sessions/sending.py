@@ -28,13 +28,13 @@ from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
 from ..node.connection import Connection, Unsent
 from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import safe_to_send_ahead
-from ..node.exchange import Patience
 from ..quirks.refusals import check_statement, holds_anyway, spills
 from ..quirks.releases import COUNTS_IN_A_BYTE, KEEPS_LOCK_AFTER_FAIL, needs_cleanup
 from ..routing.member_releases import check_members
 from ..routing.reply import ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
+from .bulk_work import BulkWork
 from .creation import Creation
 from .large_commits import REWRITING
 from .state import State
@@ -59,17 +59,6 @@ class Phase(Enum):
     UNSENT = "nothing of it was sent, or its outcome is settled"
     HARMLESS = "the server has it, and it makes nothing permanent"
     COMMITTING = "the server has it, and may make its changes permanent"
-
-
-class BulkWork:
-    """Replaces the parameters of a statement to do more work than one statement. Only inside a transaction.
-
-    It does not report what it changes, or what remains after a failure. The caller must roll that back.
-    """
-
-    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
-        """Do the work, with a new timeout for each answer. Raises as Connection.exec does."""
-        raise NotImplementedError
 
 
 class Sender:

@@ -26,10 +26,11 @@ from ..routing.reply import Result
 from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
 from .atomic import Atomic
 from .background import Keeper
+from .bulk_work import BulkWork
 from .creation import Creation, is_new
 from .idle_timeout import IdleTransaction
 from .run import Run
-from .sending import BulkWork, Sender
+from .sending import Sender
 from .state import State
 from .temporary import TemporaryObjects
 

@@ -98,7 +98,7 @@ class State:
         if connection is None:
             return
         if not connection.is_valid():
-            self.lose(NotSent("the connection was closed", node=connection.address))
+            self.lose(NotSent("the connection was closed", node=connection.address), was_idle=True)
         elif monotonic() - connection.last_used >= _IDLE:
             connection.is_checking = True
             try:
@@ -199,11 +199,11 @@ class State:
         if self.link.connection is not None and not self.link.is_open:
             self.lose(error)
 
-    def lose(self, error: DatabaseError) -> None:
+    def lose(self, error: DatabaseError, was_idle: bool = False) -> None:
         """Drop the connection, which has failed with this error."""
         node = self.link.address
         _log.info("lost the connection to %s: %s; state: %s", node, error.for_log, self.transaction.state.value)
-        self.load.lost(error)
+        self.load.lost(error, was_idle)
         self.drop(f"{node}: {error.message}")
 
     def wrote(self, connection: Connection) -> None:

@@ -1,9 +1,12 @@
 """A large load gets a warning, and goes on after the death of its leader only if the cluster can afford another."""
 
+from contextlib import suppress
+
 import pytest
 
 from dqshell.driver import VOTER, ServerInfo, run_transaction
 from dqshell.driver.pep249.connection import Connection
+from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions import large_loads
 from dqshell.errors import TimedOut
 from tests.cli.conftest import on_sim
@@ -95,12 +98,24 @@ def test_a_script_stops_where_it_can_be_resumed(sim, on_sim):
     assert sim.rows == [text for (text,) in ROWS]
 
 
-@pytest.mark.parametrize(("rows", "code"), [(ROWS, 124), ([(number,) for number in range(300)], 0)])
-def test_a_script_of_updates_is_as_large_as_what_they_may_change(sim, on_sim, rows, code):
-    sim.sqlite.executemany("INSERT INTO t VALUES (?)", rows)
+def test_a_script_without_the_warning_is_not_held_back(sim, on_sim):
+    sim.sqlite.executemany("INSERT INTO t VALUES (?)", ROWS)
     lose_leader(sim, at="'y'")
     done = on_sim("db", "--yes", "--exactly-once", "UPDATE t SET a = a || 'x'; UPDATE t SET a = a || 'y'")
-    assert done.code == code, done
+    assert (done.code, "large load" in done.stderr) == (0, False), done
+
+
+@pytest.mark.parametrize("was_drained", [False, True])
+def test_a_leader_that_has_handed_over_before_it_stopped_has_not_failed(sim, monkeypatch, was_drained):
+    session = sim.session()
+    sim.down.add(N1)
+    sim.cut_connections()
+    sim.depose()
+    if not was_drained:  # nobody leads yet when the closed connection is noticed
+        monkeypatch.setattr(Link, "other_leader", lambda _: None)
+    with suppress(TimedOut), session.load.running(expected=200_000):
+        session.run("INSERT INTO t VALUES (1)")
+    assert sim.rows == ([1] if was_drained else [])
 
 
 @pytest.mark.parametrize(("key", "is_large"), [("", False), ("UNIQUE", True)])

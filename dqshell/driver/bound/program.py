@@ -1,0 +1,270 @@
+"""Bound how often each instruction of a query can run, from the rows of its EXPLAIN.
+
+Only a jump backwards or a call repeats an instruction, so the program is cut into nested blocks:
+
+    block       runs at most
+    loop        once more than its cursors and coroutines have rows, each time it is entered
+    subroutine  as often as it is called
+    coroutine   as often as it is started
+    once        once
+
+Conditions count as always true. A loop that advances no cursor and no coroutine, such as that of a recursive query,
+has no bound. https://www.sqlite.org/opcode.html describes the instructions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from math import inf
+from typing import Any, NamedTuple, Protocol
+
+# P2 of these is an address. Calls are not among them, and Jump has three addresses.
+_JUMPS = frozenset(
+    """DecrJumpZero ElseEq Eq Filter FkIfZero Found Ge Goto Gt IdxGE IdxGT IdxLE IdxLT If IfEmpty IfNoHope IfNot
+    IfNotOpen IfNotZero IfNullRow IfPos IfSizeBetween IfSmaller IsNull IsNullOrType IsType Last Le Lt MustBeInt Ne Next
+    NoConflict NotExists NotFound NotNull Once Prev Rewind RowSetRead RowSetTest SeekGE SeekGT SeekLE SeekLT SeekRowid
+    SeekScan SequenceTest Sort SorterCompare SorterNext SorterSort VFilter VNext Yield""".split()
+)
+_ADVANCES = frozenset(("Next", "Prev", "SorterNext", "VNext"))
+_INSERTS = frozenset(("Insert", "IdxInsert", "SorterInsert"))
+_SEEKS = frozenset(("SeekGE", "SeekGT", "SeekLE", "SeekLT"))
+_REWINDS = _SEEKS | {"Rewind", "Last", "Sort", "SorterSort", "VFilter", "SeekRowid", "NotExists", "Found", "NotFound"}
+_KEY_CHECKS = frozenset(("IdxGE", "IdxGT", "IdxLE", "IdxLT"))
+_STEPS_PER_ROW = 50  # instructions that count as much as one examined row
+
+
+class Unbounded(Exception):
+    """Nothing that can be known beforehand limits the work. The argument says why, as a clause."""
+
+
+class Instruction(NamedTuple):
+    address: int
+    opcode: str
+    p1: int
+    p2: int
+    p3: int
+    p4: Any
+
+    @property
+    def targets(self) -> tuple[int, ...]:
+        """Where it may jump to."""
+        if self.opcode == "Jump":
+            return self.p1, self.p2, self.p3
+        return (self.p2,) if self.opcode in _JUMPS and self.p2 else ()
+
+
+class Sizes(Protocol):
+    """Knows the most rows that a cursor can meet. A table or an index is named by its root page."""
+
+    def stored_rows(self, root: int, equal_columns: int) -> float: ...
+
+    def virtual_rows(self, argument_bytes: float) -> float: ...
+
+    def widest_value(self, root: int) -> float: ...
+
+
+class QueryBound(NamedTuple):
+    """The most rows that a query examines, and that it returns."""
+
+    examined: float
+    results: float
+
+
+class _Block(NamedTuple):
+    first: int
+    last: int
+    kind: str  # "loop", "subroutine", "coroutine" or "once"
+    register: int = 0  # by which it is called
+
+    def has(self, address: int) -> bool:
+        return self.first <= address <= self.last
+
+    def is_within(self, other: _Block) -> bool:
+        return other.first <= self.first and self.last <= other.last
+
+
+class Program:
+    """The bytecode of one query. Raises Unbounded, and what `sizes` raises."""
+
+    def __init__(self, explained: Sequence[Sequence[Any]], sizes: Sizes) -> None:
+        self._code = [Instruction(*row[:6]) for row in explained]
+        self._sizes = sizes
+        # Outer blocks come first. If two have the same range, the loop is the inner one.
+        blocks = {*self._loops(), *self._called_blocks()}
+        self._blocks = sorted(blocks, key=lambda block: (block.first, -block.last, block.kind == "loop"))
+        self._runs: dict[_Block, float | None] = {}  # None while it is being worked out
+
+    def bound(self) -> QueryBound:
+        rows = sum(self._runs_of(block) for block in self._blocks if block.kind == "loop")
+        rows += sum(self._count(one) * (1 + self._rows_of(one.p1)) for one in self._find("Count"))
+        steps = sum(map(self._count, self._code))
+        return QueryBound(rows + steps / _STEPS_PER_ROW, max(sum(map(self._count, self._find("ResultRow"))), 1))
+
+    def _find(self, *opcodes: str, p1: int | None = None) -> list[Instruction]:
+        return [one for one in self._code if one.opcode in opcodes and p1 in (None, one.p1)]
+
+    # The blocks.
+
+    def _loops(self) -> list[_Block]:
+        """A loop for each jump backwards. Those that overlap in part, as in a merge of two queries, become one."""
+        jumps = [(target, one.address) for one in self._code for target in one.targets if self._repeats(one, target)]
+        loops: list[_Block] = []
+        for first, last in sorted(jumps, key=lambda jump: jump[1]):
+            if self._code[first].opcode == "Rewind" and self._code[last].opcode == "Goto":
+                raise Unbounded("it is recursive")
+            for earlier in reversed(loops.copy()):
+                if earlier.first < first <= earlier.last:
+                    first = earlier.first
+                    loops.remove(earlier)
+            loops.append(_Block(first, last, "loop"))
+        return loops
+
+    def _repeats(self, jump: Instruction, target: int) -> bool:
+        """Whether this jump makes a loop of its own."""
+        if target > jump.address or (jump.opcode, target) == ("Rewind", 1):  # the latter stands for "never empty"
+            return False
+        if any(one.opcode == "Return" for one in self._code[target : target + 2]):  # it leaves its subroutine
+            return False
+        if jump.opcode != "Goto":
+            return True
+        if jump.address >= self._code[0].p2:  # it ends the part that loads the constants, where the program begins
+            return False
+        previous = self._code[jump.address - 1]
+        if previous.opcode in ("SeekGT", "SeekLT"):  # DISTINCT skips to the next value, in the loop of that cursor
+            return not any(one.p2 == target for one in self._find(*_ADVANCES, p1=previous.p1))
+        # A LEFT JOIN without a match goes back once with a row of NULLs, which each loop's extra round covers.
+        before = previous
+        while before.opcode in ("NullRow", "Null"):
+            before = self._code[before.address - 1]
+        return before is previous or before.opcode != "IfPos"
+
+    def _called_blocks(self) -> Iterator[_Block]:
+        for once in self._find("Once"):
+            yield _Block(once.address + 1, once.p2 - 1, "once")
+        for start in self._find("InitCoroutine"):
+            ends = [one.address for one in self._find("EndCoroutine", p1=start.p1) if one.address >= start.p3]
+            yield _Block(start.p3, min(ends, default=start.p3), "coroutine", start.p1)
+        for register in {call.p1 for call in self._find("Gosub")}:
+            first = min(call.p2 for call in self._find("Gosub", p1=register))
+            returns = self._find("Return", p1=register)
+            marked = [one for one in returns if one.p2 == first]  # that of a RIGHT JOIN has a spare one further on
+            last = max((one.address for one in marked or returns), default=first)
+            yield _Block(first, last, "subroutine", register)
+
+    # How often they run.
+
+    def _count(self, instruction: Instruction) -> float:
+        return self._runs_of_innermost([block for block in self._blocks if block.has(instruction.address)])
+
+    def _runs_of_innermost(self, blocks: Sequence[_Block]) -> float:
+        if not all(blocks[-1].is_within(outer) for outer in blocks):
+            raise Unbounded("its plan is not understood")
+        return self._runs_of(blocks[-1]) if blocks else 1
+
+    def _runs_of(self, block: _Block) -> float:
+        if block not in self._runs:
+            self._runs[block] = None
+            self._runs[block] = self._work_out(block)
+        runs = self._runs[block]
+        if runs is None:
+            raise Unbounded("its plan is not understood")
+        return runs
+
+    def _work_out(self, block: _Block) -> float:
+        if block.kind == "once":
+            return 1
+        if block.kind == "coroutine":
+            starts = self._find("InitCoroutine", p1=block.register)
+            return sum(map(self._count, starts))
+        outer = self._blocks[: self._blocks.index(block)]
+        entries = self._runs_of_innermost([other for other in outer if other.has(block.first)])
+        if block.kind == "subroutine":
+            return entries + sum(map(self._count, self._find("Gosub", p1=block.register)))
+        return self._rounds(block, entries)
+
+    def _rounds(self, loop: _Block, entries: float) -> float:
+        """All rounds of a loop that is entered so often."""
+        if self._code[loop.last].opcode == "DecrJumpZero":  # an index is searched once more, for its NULLs
+            return 2 * entries
+        drivers = self._drivers(loop)
+        if not drivers:
+            raise Unbounded("its plan has a loop that no table limits")
+        last = self._code[loop.last]
+        if drivers == [last]:
+            rows = self._limit(loop)
+            return entries * (1 + (rows if rows < inf else self._rows_of(last.p1, self._equal_columns(last))))
+        # A coroutine gives each row once, and each cursor of a window passes it once, however often the loop begins.
+        coroutines = {one.p1 for one in drivers if one.opcode == "Yield"}
+        given = [one for register in coroutines for one in self._find("Yield", p1=register) if self._gives_row(one)]
+        passed = [self._rows_of(one.p1) for one in drivers if one.opcode == "Next"]
+        return entries + sum(map(self._count, given)) + sum(passed)
+
+    def _drivers(self, loop: _Block) -> list[Instruction]:
+        """Instructions of which each round runs at least one."""
+        first, last = self._code[loop.first], self._code[loop.last]
+        if last.p2 == loop.first and last.opcode in _ADVANCES:
+            return [last]
+        if last.p2 == loop.first and first.opcode == "Yield" and not self._gives_row(first):
+            return [first]
+        # A merge or a window: all that only moves forwards in it.
+        body = self._code[loop.first : loop.last + 1]
+        restarted = {one.p1 for one in body if one.opcode == "InitCoroutine"}
+        rewound = {one.p1 for one in body if one.opcode in _REWINDS}
+        yields = [one for one in body if one.opcode == "Yield" and not (one.p1 in restarted or self._gives_row(one))]
+        steps = [one for one in body if one.opcode == "Next" and one.p2 > one.address and one.p1 not in rewound]
+        return yields + [one for one in steps if not self._roots(one.p1)]
+
+    def _gives_row(self, switch: Instruction) -> bool:
+        """Whether this Yield stands in its coroutine, and not in the loop that reads from that."""
+        return any(block[2:] == ("coroutine", switch.p1) and block.has(switch.address) for block in self._blocks)
+
+    def _limit(self, loop: _Block) -> float:
+        """The rounds after which a LIMIT, min() or max() ends a loop that skips no row; otherwise infinity."""
+        for one in self._code[loop.first : loop.last]:
+            if any(target <= loop.last for target in one.targets):
+                break
+            if one.opcode == "Goto":
+                return 1
+            if one.opcode == "DecrJumpZero":
+                limits = [load.p1 for load in self._find("Integer") if load.p2 == one.p1]
+                return limits[0] if len(limits) == 1 and limits[0] > 0 else inf
+        return inf
+
+    # The rows of a cursor.
+
+    def _equal_columns(self, advance: Instruction) -> int:
+        """How many leading columns of its index are the same in all rounds of a loop."""
+        seek, check = self._code[advance.p2 - 1 : advance.p2 + 1]
+        is_lookup = seek.opcode in _SEEKS and check.opcode in _KEY_CHECKS
+        if is_lookup and seek.p1 == check.p1 == advance.p1 and seek.p3 == check.p3:
+            return min(int(seek.p4), int(check.p4))
+        return 0
+
+    def _rows_of(self, cursor: int, equal_columns: int = 0) -> float:
+        if roots := self._roots(cursor):
+            return max(self._sizes.stored_rows(root, equal_columns) for root in roots)
+        if searches := self._find("VFilter", p1=cursor):
+            return max(self._sizes.virtual_rows(self._argument_bytes(search)) for search in searches)
+        # A temporary table or index, of which there may be several cursors.
+        if copies := self._find("OpenDup", p1=cursor):
+            cursor = copies[0].p2
+        cursors = {cursor, *(copy.p1 for copy in self._find("OpenDup") if copy.p2 == cursor)}
+        return sum(self._count(one) for one in self._find(*_INSERTS) if one.p1 in cursors)
+
+    def _roots(self, cursor: int) -> list[int]:
+        openings = self._find("OpenRead", "ReopenIdx", p1=cursor)
+        if any(opening.p3 for opening in openings):
+            raise Unbounded("it reads a temporary or an attached database")
+        return [opening.p2 for opening in openings]
+
+    def _argument_bytes(self, search: Instruction) -> float:
+        """The size of a table function's first argument, if that is a literal or a stored value; otherwise infinity."""
+        register = search.p3 + 2
+        for one in reversed(self._code[: search.address]):
+            if one.opcode == "String8" and one.p2 == register:
+                return len(one.p4 or "")
+            if one.opcode == "Column" and one.p3 == register:
+                return max(map(self._sizes.widest_value, self._roots(one.p1)), default=inf)
+            if one.opcode not in ("Integer", "String8"):
+                break
+        return inf

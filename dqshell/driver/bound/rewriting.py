@@ -1,0 +1,81 @@
+"""Write the parts of a statement as queries that a server can explain, and that get no better plan than the parts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...sqltext.definition import after_keyword
+from ...sqltext.parameters import parameter_names, parameters
+from ...sqltext.quoting import quoted, text_literal
+from ...sqltext.schema import ForeignKey, SchemaObject
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import outside_parentheses, tokens
+from ...sqltext.tree import GROUP, Node, read_tree, word_at, written
+from ...wire.values import Value
+
+_MAX_LITERAL_CHARACTERS = 100_000
+_UNKNOWN_VALUE = "abs(0)"  # SQLite can search an index for it, but cannot conclude anything from it
+
+
+def with_values(statement: Statement, params: Sequence[Value]) -> Statement:
+    """The statement without parameters, so that any part of it can be sent alone."""
+    sql = statement.sql
+    if not parameter_names(sql):
+        return statement
+    parts = []
+    end = 0
+    for match, number in parameters(sql):
+        parts += [sql[end : match.start()], _literal(params[number - 1] if number <= len(params) else None)]
+        end = match.end()
+    return Statement(" ".join([*parts, sql[end:]]))
+
+
+def _literal(value: Value) -> str:
+    if isinstance(value, int):
+        return str(int(value))
+    if isinstance(value, str) and len(value) < _MAX_LITERAL_CHARACTERS and " ".join(value.split()).isprintable():
+        return text_literal(value)
+    return _UNKNOWN_VALUE
+
+
+def rows_in_values(insert: Statement) -> int:
+    """The rows of an INSERT without a query, or a few more."""
+    return max(sum(word == "(" for word in outside_parentheses(tokens(insert.sql))), 1)
+
+
+def outside_trigger(sql: str, table: SchemaObject) -> Statement:
+    """A step of a trigger on this table or view, without OLD, NEW and RAISE."""
+    return Statement(written(_without_trigger_words(read_tree(sql), table)))
+
+
+def _without_trigger_words(nodes: Sequence[Node], table: SchemaObject) -> list[Node]:
+    result = []
+    place = 0
+    while place < len(nodes):
+        node, following = nodes[place], word_at(nodes, place + 1)
+        if node.name in ("old", "new") and following == ".":
+            result.append(Node(_value_of(nodes[place + 2].name, table)))
+            place += 3
+        elif node.word == "RAISE" and following == GROUP:
+            result.append(Node("NULL"))
+            place += 2
+        else:
+            result.append(Node(node.text, node.is_apart, _without_trigger_words(node.inside, table)))
+            place += 1
+    return result
+
+
+def _value_of(column: str, table: SchemaObject) -> str:
+    """An unknown value with the affinity and the collation of a column, which decide whether an index serves it."""
+    collation = after_keyword("COLLATE", table.definition.column(column))
+    value = f"(SELECT t.{quoted(column)} FROM main.{quoted(table.name)} AS t)"
+    return f"({value} COLLATE {collation[0]})" if collation else value
+
+
+def children_query(key: ForeignKey) -> str:
+    """Find the children of one row. The parent's columns stand on the left, as in SQLite's own search."""
+    pairs = zip(key.parent_columns, key.columns, strict=True)
+    conditions = " AND ".join(f"parent.{quoted(parent)} = child.{quoted(child)}" for parent, child in pairs)
+    columns = ", ".join(map(quoted, key.parent_columns))
+    parent = f"SELECT {columns} FROM main.{quoted(key.parent)} LIMIT 1"
+    return f"SELECT 1 FROM ({parent}) AS parent CROSS JOIN main.{quoted(key.table)} AS child ON {conditions}"

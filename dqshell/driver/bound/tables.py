@@ -1,0 +1,179 @@
+"""Count the rows that a loop can meet: those that the leader has, and those that were added in the lost transaction.
+
+Each question only reads, has a bound itself, and is asked once.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from math import inf
+from typing import Any
+
+from ...errors import ProgrammingError
+from ...sqltext.quoting import fold, folded_name, quoted
+from ...sqltext.schema import Query, SchemaObject, SchemaReader
+from ...sqltext.target import tables_read
+from ...sqltext.tokens import tokens
+from .program import Unbounded
+
+MAX_ROWS = 1_000_000
+"""The rows that a node examines before the others miss it. No more of a table are counted."""
+
+SLOW_PRAGMAS = frozenset("foreign_key_check incremental_vacuum integrity_check optimize quick_check".split())
+"""Those that read all tables."""
+
+_MAX_QUESTIONS = 2000
+_MAX_MEASURED_BYTES = 100 << 20  # of a database in which the values of a table are measured
+_MAX_PRAGMA_ROWS = 2000  # for the columns of one table
+_SCHEMA_TABLE = SchemaObject("table", "sqlite_master", "sqlite_master", 1, "")
+_JSON_TABLES = frozenset(("json_each", "json_tree", "jsonb_each", "jsonb_tree"))
+_SEARCH_MODULES = frozenset(("fts3", "fts4", "fts5", "rtree", "rtree_i32"))
+
+
+class Tables:
+    """The main database behind `query`. Names are folded. The methods raise Unbounded, and what `query` raises.
+
+    What the work so far has done, which the leader does not have:
+
+        inserted   the most rows that were added to each table
+        rewritten  the tables with updated or deleted rows, each with the columns that were set
+        altered    the tables and views whose definition, or whose indexes, may be different
+        is_known   false if anything may have happened to the rows
+
+    `scanned` has the names of the tables whose size has counted.
+    """
+
+    def __init__(self, query: Query) -> None:
+        self.inserted: Counter[str] = Counter()
+        self.rewritten: dict[str, frozenset[str]] = {}
+        self.altered: set[str] = set()
+        self.is_known = True
+        self.scanned: dict[str, None] = {}
+        self.schema = SchemaReader(self.ask)
+        self._query = query
+        self._answers: dict[tuple[str, ...], Sequence[Sequence[Any]]] = {}
+        objects = [_SCHEMA_TABLE, *self.schema.objects()]
+        self._by_root = {one.root: one for one in objects if one.root}
+        self._by_name = {fold(one.name): one for one in objects if one.kind != "trigger"}
+        self._by_name["sqlite_schema"] = _SCHEMA_TABLE
+        self._triggers = [one for one in objects if one.kind == "trigger"]
+        self._virtual: list[str] = []
+
+    def ask(self, sql: str, params: Sequence[str] = ()) -> Sequence[Sequence[Any]]:
+        key = sql, *params
+        if key not in self._answers:
+            if len(self._answers) == _MAX_QUESTIONS:
+                raise Unbounded("it has too many parts to check")
+            self._answers[key] = self._query(sql, params)
+        return self._answers[key]
+
+    def find(self, name: str) -> SchemaObject | None:
+        """A table, a view or an index."""
+        return self._by_name.get(name)
+
+    def triggers(self, table: str) -> list[SchemaObject]:
+        return [one for one in self._triggers if fold(one.table) == table]
+
+    def is_changed(self, table: str) -> bool:
+        return not self.is_known or table in self.inserted or table in self.rewritten
+
+    @property
+    def database_bytes(self) -> float:
+        [(pages,)], [(page_size,)] = self.ask("PRAGMA page_count"), self.ask("PRAGMA page_size")
+        return float(pages * page_size)
+
+    def rows(self, table: str) -> float:
+        """The most rows of a stored table; infinity if there may be more than MAX_ROWS."""
+        if not self.is_known:
+            raise Unbounded("its transaction may have filled the tables that it reads")
+        self.scanned[self._by_name[table].name] = None
+        return self._counted(table) + self.inserted[table]
+
+    def _counted(self, table: str) -> float:
+        [(rows,)] = self.ask(f"SELECT count(*) FROM (SELECT 1 FROM main.{quoted(table)} LIMIT {MAX_ROWS + 1})")
+        return inf if rows > MAX_ROWS else float(rows)
+
+    # For one query at a time. See `Sizes` in program.py.
+
+    def begin_query(self, sql: str) -> str:
+        """Find the tables of a query, also through views. Returns its text, with the definitions of all these."""
+        texts, names = [sql], {}
+        for text in texts:  # it grows with each view
+            for _, name in tables_read(tokens(text)):
+                if name in self.altered:
+                    raise Unbounded("its transaction has changed the schema")
+                if name not in names:
+                    names[name] = found = self.find(name)
+                    texts.append(found.sql if found else "")
+        self._virtual = [name for name, found in names.items() if found is None or found.is_virtual]
+        return "\n;".join(texts)
+
+    def stored_rows(self, root: int, equal_columns: int) -> float:
+        stored = self._by_root[root]
+        table = fold(stored.table)
+        rows = self.rows(table)
+        if not equal_columns or rows == inf:
+            return rows
+        return min(rows, self._most_duplicates(stored, equal_columns) + self.inserted[table])
+
+    def _most_duplicates(self, stored: SchemaObject, equal_columns: int) -> float:
+        """The most rows that are the same in the first columns of an index, or of a table without a rowid."""
+        table = fold(stored.table)
+        for index in self.schema.indexes(table):
+            if index.name != stored.name and not (stored.kind == "table" and index.origin == "pk"):
+                continue
+            # An UPDATE may have given all rows the same value.
+            kept = {fold(column.name) for column in self.schema.columns(table) if not column.is_generated}
+            kept -= self.rewritten.get(table, frozenset())
+            columns = [(fold(name or ""), collation) for name, collation in index.columns[:equal_columns]]
+            if all(name in kept for name, _ in columns):
+                key = ", ".join(f"{quoted(name)} COLLATE {quoted(collation)}" for name, collation in columns)
+                groups = f"SELECT count(*) AS n FROM main.{quoted(table)} GROUP BY {key}"
+                return float(self.ask(f"SELECT ifnull(max(n), 0) FROM ({groups})")[0][0])
+        return inf
+
+    def widest_value(self, root: int) -> float:
+        table = fold(self._by_root[root].table)
+        columns = self.schema.columns(table)
+        is_fixed = not self.is_changed(table) and not any(column.is_generated for column in columns)
+        if not is_fixed or self._counted(table) == inf or self.database_bytes > _MAX_MEASURED_BYTES:
+            return inf
+        widths = ", ".join(f"ifnull(max(length(CAST({quoted(column.name)} AS BLOB))), 0)" for column in columns)
+        return float(max(self.ask(f"SELECT {widths} FROM main.{quoted(table)}")[0]))
+
+    def virtual_rows(self, argument_bytes: float) -> float:
+        """The bytecode does not name a virtual table, so each counts as the largest one of its query."""
+        names = [name for name in self._virtual if self._exists(name)]
+        if not names:
+            raise Unbounded("its plan is not understood")
+        return max(self._rows_of_virtual(name, argument_bytes) for name in names)
+
+    def _exists(self, name: str) -> bool:
+        """False for a name that only its query defines, as that of a common table expression."""
+        try:
+            self.ask(f"EXPLAIN SELECT 1 FROM {quoted(name)}")
+        except ProgrammingError as error:
+            return not error.reason.startswith("no such table")
+        return True
+
+    def _rows_of_virtual(self, name: str, argument_bytes: float) -> float:
+        found = self.find(name)
+        rows = inf
+        if found is not None:
+            if self.is_search_index(found) and not self.is_changed(name):
+                rows = self.database_bytes  # each of its rows takes at least a byte
+        elif name in _JSON_TABLES:
+            rows = argument_bytes + 1
+        elif name.startswith("pragma_") and name.removeprefix("pragma_") not in SLOW_PRAGMAS:
+            rows = _MAX_PRAGMA_ROWS + len(self._by_name)
+        if rows > MAX_ROWS:
+            raise Unbounded(f"nothing limits the rows of {name!r}")
+        return rows
+
+    def is_search_index(self, virtual: SchemaObject) -> bool:
+        """Whether it is a full-text table or an R-tree, and all that it can read is stored."""
+        words = [folded_name(word) for word in tokens(virtual.sql)]
+        module, *arguments = words[words.index("using") + 1 :]
+        sources = [found for name in arguments if (found := self.find(name)) and found.kind != "index"]
+        return module in _SEARCH_MODULES and all(source.is_stored_table or source is virtual for source in sources)

@@ -1,0 +1,45 @@
+"""Say why statements may run for long, if their bound does not rule that out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import isfinite
+
+from ...sqltext.schema import Query
+from ...sqltext.statement import Statement
+from ...wire.values import Value
+from ...wording import listed, millions
+from .program import Unbounded
+from .tables import MAX_ROWS
+from .work import Work
+
+Parts = Sequence[tuple[str, int]]
+"""The SQL of statements, each with how often it runs."""
+
+
+class Verdicts:
+    """Judges statements of a transaction that has made these `changes`, and others unless they `are_all`.
+
+    Raises DatabaseError if the schema cannot be read, and the errors that `query` does not survive.
+    """
+
+    def __init__(self, query: Query, changes: Parts = (), are_all: bool = True) -> None:
+        self._work = Work(query)
+        if not are_all:
+            self._work.after_unknown_changes()
+        for sql, times in changes:
+            self._work.after(Statement(sql), times)
+
+    def why_long(self, parts: Parts, params: Sequence[Value] = ()) -> str:
+        """Why these statements together may run for long, as a clause; "" if they cannot."""
+        rows = 0.0
+        for sql, times in parts:
+            try:
+                rows += self._work.rows_examined(Statement(sql), params, times)
+            except Unbounded as reason:
+                return f"its work has no known limit, because {reason}"
+            if not rows <= MAX_ROWS:
+                tables = self._work.tables
+                amount = millions(rows) if isfinite(rows) else "more than a million"
+                return f"it may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
+        return ""

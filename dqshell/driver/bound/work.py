@@ -1,0 +1,291 @@
+"""Add up the most work that statements can cause, with all that they set off.
+
+A server explains a write only with the write lock, or not at all. So each write is bounded as the query that finds its
+rows, and so are the steps of its triggers, and the searches for the children of its foreign keys.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from itertools import pairwise
+from typing import NamedTuple
+
+from ...errors import DatabaseError
+from ...sqltext.assignments import assignments
+from ...sqltext.definition import conflict_actions
+from ...sqltext.quoting import fold, folded_name
+from ...sqltext.reading_part import has_other_subqueries, reading_part
+from ...sqltext.schema import ForeignKey, Query, SchemaObject
+from ...sqltext.statement import Statement
+from ...sqltext.target import DEFINING_VERBS, tables_read
+from ...sqltext.tokens import tokens
+from ...sqltext.triggers import Trigger
+from ...wire.values import Value
+from .large_values import weight_of_row
+from .program import Program, QueryBound, Unbounded
+from .rewriting import children_query, outside_trigger, rows_in_values, with_values
+from .tables import SLOW_PRAGMAS, Tables
+
+_ROWS_PER_WRITE = 5  # that can be examined in the time for writing one
+_BYTES_PER_ROW = 10  # of a database that is checked or rewritten as a whole
+_MAX_PASSES = 4  # for triggers that fill the tables which other triggers read
+_MAX_CHANGES = 2000  # that one statement sets off, counting each trigger's step and each foreign key's action once
+_ROWID_NAMES = frozenset(("rowid", "_rowid_", "oid"))
+
+
+class _Change(NamedTuple):
+    """So many rows of a table or view are inserted, updated or deleted.
+
+    columns   those that an update sets
+    replaces  OR REPLACE is in effect, which a trigger takes over from its statement
+    causes    the triggers and foreign keys that are running meanwhile
+    """
+
+    table: str
+    event: str
+    rows: float
+    columns: frozenset[str] = frozenset()
+    replaces: bool = False
+    causes: tuple[SchemaObject | ForeignKey, ...] = ()
+
+
+class Work:
+    """Bounds the statements of one transaction, in their order. Raises the errors that `query` does not survive."""
+
+    def __init__(self, query: Query) -> None:
+        self._tables = tables = Tables(query)
+        self._has_foreign_keys = bool(tables.ask("PRAGMA foreign_keys")[0][0])
+        self._triggers_recurse = bool(tables.ask("PRAGMA recursive_triggers")[0][0])
+        self._has_new_effects: set[str] = set()  # tables that may have got a trigger or a child in this transaction
+        self._inserted: Counter[str] = Counter()  # by the present statement
+        self._changes = 0
+
+    @property
+    def tables(self) -> list[str]:
+        """Those whose size has counted for the last statement."""
+        return list(self._tables.scanned)
+
+    def after(self, statement: Statement, times: int = 1) -> None:
+        """The transaction has run this statement before. Its time does not count, but its effects do."""
+        try:
+            self.rows_examined(statement, times=times)
+        except Unbounded:
+            self.after_unknown_changes()
+
+    def after_unknown_changes(self) -> None:
+        self._tables.is_known = False
+
+    def rows_examined(self, statement: Statement, params: Sequence[Value] = (), times: int = 1) -> float:
+        """The most rows that the statement examines if it is run so many times. Raises Unbounded."""
+        self._tables.scanned.clear()
+        statement = with_values(statement, params)
+        try:
+            with _understood():
+                return self._with_growth(statement, times)
+        finally:
+            if statement.verb in DEFINING_VERBS:
+                self._note_definition(statement)
+
+    def _with_growth(self, statement: Statement, times: int) -> float:
+        """Repeat the calculation until the tables are as large as the statement itself can make them."""
+        tables = self._tables
+        reading = self._reading(statement)  # a write finds its rows before it changes any
+        before = tables.inserted
+        for _ in range(_MAX_PASSES):
+            assumed = tables.inserted, dict(tables.rewritten)
+            self._inserted, self._changes = Counter(), 0
+            rows = times * reading.examined + self._effects(statement, times * reading.results)
+            if statement.verb in ("UPDATE", "DELETE") and statement.mentions("select"):
+                rows += times * self._reading(statement).examined  # its subqueries may see the changes
+            tables.inserted = before + self._inserted
+            if assumed == (tables.inserted, tables.rewritten):
+                return rows
+        raise Unbounded("its triggers fill the tables that they read")
+
+    # Queries.
+
+    def _reading(self, statement: Statement) -> QueryBound:
+        """The bound for finding the rows that a statement returns or changes."""
+        if has_other_subqueries(statement):
+            raise Unbounded("it has a subquery in an upsert or after RETURNING")
+        if sql := reading_part(statement):
+            return self._query(sql)
+        if not statement.changes_rows:
+            return QueryBound(1, 1)
+        if any(tables_read(tokens(statement.sql))):
+            raise Unbounded("it reads a table among its values")
+        rows = rows_in_values(statement)
+        return QueryBound(rows * weight_of_row(statement.sql), rows)
+
+    def _query(self, sql: str) -> QueryBound:
+        weight = weight_of_row(self._tables.begin_query(sql))
+        bound = Program(self._tables.ask(f"EXPLAIN {sql}"), self._tables).bound()
+        return bound._replace(examined=max(bound.examined, 1) * weight)
+
+    # What a statement does with its rows.
+
+    def _effects(self, statement: Statement, rows: float) -> float:
+        if statement.changes_rows:
+            return self._of_write(statement, _Change("", "", rows))
+        if statement.verb in DEFINING_VERBS:
+            return self._of_definition(statement, rows)
+        is_slow_pragma = statement.pragma is not None and statement.pragma[0] in SLOW_PRAGMAS
+        if is_slow_pragma or statement.verb in ("VACUUM", "ANALYZE", "REINDEX"):
+            if not self._tables.is_known:
+                raise Unbounded("its transaction may have filled the tables that it reads")
+            return self._tables.database_bytes / _BYTES_PER_ROW + self._tables.inserted.total() * _ROWS_PER_WRITE
+        return 0
+
+    def _of_write(self, statement: Statement, change: _Change) -> float:
+        """`change` has the number of rows, and what it takes over from its causes."""
+        target = statement.target
+        if target is None or not target.may_be_in_main:
+            raise Unbounded("it does not write to the main database")
+        self._check_virtual_table(statement, fold(target.name))
+        columns = frozenset(column for column, _ in assignments(statement.sql))
+        replaces = change.replaces or target.on_conflict == "REPLACE"
+        events = {"INSERT" if statement.verb == "REPLACE" else statement.verb, *(["UPDATE"] if columns else [])}
+        change = change._replace(table=fold(target.name), columns=columns, replaces=replaces)
+        rows = sum(self._of_change(change._replace(event=event)) for event in sorted(events))
+        return rows + change.rows * (weight_of_row(statement.sql) - 1)
+
+    def _check_virtual_table(self, statement: Statement, name: str) -> None:
+        table = self._tables.find(name)
+        if table is None or not table.is_virtual:
+            return
+        # A full-text table takes commands, such as 'rebuild', in the column that has its own name.
+        words = [folded_name(word) for word in tokens(statement.sql)]
+        is_command = statement.verb != "DELETE" and words.count(name) > 1 and "delete" not in words
+        if is_command or not self._tables.is_search_index(table):
+            raise Unbounded(f"nothing limits the work of {name!r}")
+
+    def _of_definition(self, statement: Statement, rows: float) -> float:
+        target = statement.target
+        if statement.verb == "CREATE":
+            return rows * _ROWS_PER_WRITE  # those of an index, or of a table that is made from a query
+        found = self._tables.find(fold(target.name)) if target and target.kind in ("table", "index") else None
+        if found is None or (statement.verb == "ALTER" and "RENAME" in tokens(statement.sql)):
+            return 0
+        if found.is_virtual:
+            return self._tables.database_bytes / _BYTES_PER_ROW
+        table = fold(found.table)
+        rows = self._tables.rows(table)
+        if statement.verb == "ALTER":  # a new column may be checked for each row, and a dropped one rewrites them
+            return rows * (_ROWS_PER_WRITE if "DROP" in tokens(statement.sql) else 1) * weight_of_row(statement.sql)
+        if found.kind == "table":  # SQLite deletes its rows first
+            return rows + self._of_foreign_keys(_Change(table, "DELETE", rows + 1))
+        return rows
+
+    def _note_definition(self, statement: Statement) -> None:
+        """The leader has the schema from before this statement."""
+        target, words = statement.target, list(tokens(statement.sql))
+        if target is None:
+            return
+        found = self._tables.find(fold(target.name))
+        names = set(map(folded_name, words))
+        if statement.verb == "DROP" and found is not None:
+            self._tables.altered.add(fold(found.table))
+        elif statement.verb == "ALTER" or (statement.verb, target.kind) == ("CREATE", "trigger"):
+            self._tables.altered |= names
+            self._has_new_effects |= names
+        elif self._has_foreign_keys:
+            self._has_new_effects |= {folded_name(name) for word, name in pairwise(words) if word == "REFERENCES"}
+
+    # What a change sets off.
+
+    def _of_change(self, change: _Change) -> float:
+        tables = self._tables
+        self._changes += 1
+        if self._changes > _MAX_CHANGES:
+            raise Unbounded("it has too many parts to check")
+        if change.table in self._has_new_effects:
+            raise Unbounded("its transaction has changed the schema")
+        if change.event == "INSERT":
+            self._inserted[change.table] += change.rows  # type: ignore[assignment]
+        else:
+            tables.rewritten[change.table] = tables.rewritten.get(change.table, frozenset()) | change.columns
+        table = tables.find(change.table)
+        definition = table.sql if table else ""
+        rows = change.rows * _ROWS_PER_WRITE * weight_of_row(definition)
+        rows += self._of_triggers(change) + self._of_foreign_keys(change)
+        if change.event != "DELETE" and (change.replaces or "REPLACE" in conflict_actions(definition)):
+            keys = 1 + sum(index.is_unique for index in tables.schema.indexes(change.table))
+            rows += self._of_change(change._replace(event="DELETE", rows=change.rows * keys))
+        return rows
+
+    def _of_triggers(self, change: _Change) -> float:
+        rows = 0.0
+        for stored in self._tables.triggers(change.table):
+            trigger = Trigger(stored.sql)
+            if trigger.event != change.event or (trigger.columns and trigger.columns.isdisjoint(change.columns)):
+                continue
+            if stored in change.causes:
+                if self._triggers_recurse:
+                    raise Unbounded(f"the trigger {stored.name!r} is recursive")
+                continue
+            table = self._tables.find(change.table)
+            assert table is not None
+            condition = [f"SELECT {trigger.condition}"] if trigger.condition else []
+            for sql in [*condition, *(step.sql for step in trigger.steps)]:
+                step = outside_trigger(sql, table)
+                reading = self._reading(step)
+                rows += change.rows * reading.examined
+                if step.changes_rows:
+                    caused = change._replace(rows=change.rows * reading.results, causes=(*change.causes, stored))
+                    rows += self._of_write(step, caused)
+        return rows
+
+    def _of_foreign_keys(self, change: _Change) -> float:
+        """The work for the children of the changed rows. A child finds its parent by a unique index."""
+        if not self._has_foreign_keys:
+            return 0
+        rows = 0.0
+        for key in self._tables.schema.foreign_keys_to(change.table):
+            if key.fits_parent and self._searches_children(change, key):
+                search = self._query(children_query(key))
+                # An action looks for the children, and so does the check of the key.
+                rows += 2 * change.rows * search.examined + self._of_action(change, key, search.results)
+        return rows
+
+    def _searches_children(self, change: _Change, key: ForeignKey) -> bool:
+        tables = self._tables
+        if change.event == "INSERT":  # only while any row of the database lacks its parent
+            filled = filter(None, map(tables.find, tables.inserted))
+            has_new_children = any(table.definition.has_foreign_keys for table in filled)
+            return has_new_children or bool(tables.rewritten) or not tables.is_known
+        if change.event == "UPDATE":
+            generated = {fold(column.name) for column in tables.schema.columns(change.table) if column.is_generated}
+            key_columns = set(map(fold, key.parent_columns))
+            return bool(change.columns & _ROWID_NAMES or key_columns & (change.columns | generated))
+        return True
+
+    def _of_action(self, change: _Change, key: ForeignKey, children_of_one: float) -> float:
+        action = {"DELETE": key.on_delete, "UPDATE": key.on_update}.get(change.event)
+        if action not in ("CASCADE", "SET NULL", "SET DEFAULT"):
+            return 0
+        child, rows = fold(key.table), change.rows * children_of_one
+        causes = *change.causes, key
+        if (change.event, action) != ("DELETE", "CASCADE"):
+            if key in change.causes:
+                raise Unbounded("its foreign keys update each other in a circle")
+            return self._of_change(_Change(child, "UPDATE", rows, frozenset(map(fold, key.columns)), causes=causes))
+        # Each row is deleted only once. So one more round with all rows covers a cascade of any depth.
+        if change.causes.count(key) == 2:
+            return 0
+        all_rows = self._tables.rows(child) + 1
+        rows = all_rows if key in change.causes else min(rows, all_rows)
+        return self._of_change(_Change(child, "DELETE", rows, causes=causes))
+
+
+@contextmanager
+def _understood() -> Iterator[None]:
+    try:
+        yield
+    except RecursionError:
+        raise Unbounded("it has too many parts to check") from None
+    except DatabaseError as error:
+        if not error.survives:
+            raise
+        raise Unbounded("the next leader cannot explain it") from None
