@@ -3,7 +3,7 @@
 Only a jump backwards or a call repeats an instruction, so the program is cut into nested blocks:
 
     block       runs at most
-    loop        once more than its cursors and coroutines have rows, each time it is entered
+    loop        as often as its cursor has rows, but at least once, each time it is entered
     subroutine  as often as it is called
     coroutine   as often as it is started
     once        once
@@ -132,7 +132,7 @@ class Program:
         previous = self._code[jump.address - 1]
         if previous.opcode in ("SeekGT", "SeekLT"):  # DISTINCT skips to the next value, in the loop of that cursor
             return not any(one.p2 == target for one in self._find(*_ADVANCES, p1=previous.p1))
-        # A LEFT JOIN without a match goes back once with a row of NULLs, which each loop's extra round covers.
+        # A LEFT JOIN without a match goes back once with a row of NULLs. Each loop counts at least that round.
         before = previous
         while before.opcode in ("NullRow", "Null"):
             before = self._code[before.address - 1]
@@ -175,7 +175,8 @@ class Program:
             return 1
         if block.kind == "coroutine":
             starts = self._find("InitCoroutine", p1=block.register)
-            return sum(map(self._count, starts))
+            restarts = [start for start in starts if not start.p2]  # the first one then only skips its code
+            return sum(map(self._count, restarts or starts))
         outer = self._blocks[: self._blocks.index(block)]
         entries = self._runs_of_innermost([other for other in outer if other.has(block.first)])
         if block.kind == "subroutine":
@@ -190,13 +191,14 @@ class Program:
         if not drivers:
             raise Unbounded("its plan has a loop that no table limits")
         last = self._code[loop.last]
-        if drivers == [last]:
-            rows = self._limit(loop)
-            return entries * (1 + (rows if rows < inf else self._rows_of(last.p1, self._equal_columns(last))))
-        # A coroutine gives each row once, and each cursor of a window passes it once, however often the loop begins.
+        if drivers == [last] and (limit := self._limit(loop)) < inf:
+            return entries * limit
+        if drivers == [last] and last.opcode != "SorterNext":
+            return entries * max(self._rows_of(last.p1, self._equal_columns(last)), 1)
+        # A coroutine, a sorter and each cursor of a window give each row once, however often the loop begins.
         coroutines = {one.p1 for one in drivers if one.opcode == "Yield"}
         given = [one for register in coroutines for one in self._find("Yield", p1=register) if self._gives_row(one)]
-        passed = [self._rows_of(one.p1) for one in drivers if one.opcode == "Next"]
+        passed = [self._rows_of(one.p1) for one in drivers if one.opcode != "Yield"]
         return entries + sum(map(self._count, given)) + sum(passed)
 
     def _drivers(self, loop: _Block) -> list[Instruction]:

@@ -76,6 +76,7 @@ def children_query(key: ForeignKey) -> str:
     """Find the children of one row. The parent's columns stand on the left, as in SQLite's own search."""
     pairs = zip(key.parent_columns, key.columns, strict=True)
     conditions = " AND ".join(f"parent.{quoted(parent)} = child.{quoted(child)}" for parent, child in pairs)
-    columns = ", ".join(map(quoted, key.parent_columns))
-    parent = f"SELECT {columns} FROM main.{quoted(key.parent)} LIMIT 1"
-    return f"SELECT 1 FROM ({parent}) AS parent CROSS JOIN main.{quoted(key.table)} AS child ON {conditions}"
+    columns = [quoted(column) for column in key.parent_columns]
+    parent, child = f"main.{quoted(key.parent)}", f"main.{quoted(key.table)}"
+    one_row = f"({', '.join(f'parent.{column}' for column in columns)}) = (SELECT {', '.join(columns)} FROM {parent})"
+    return f"SELECT 1 FROM {parent} AS parent CROSS JOIN {child} AS child ON {conditions} WHERE {one_row}"

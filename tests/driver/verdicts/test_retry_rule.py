@@ -12,6 +12,7 @@ from dqshell.errors import NotApplied, Outcome, ReadCutOff, TransactionLost
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.messages import Failure
 from tests.cli.conftest import on_sim
+from tests.driver import ordinary
 from tests.driver.simulated import CRASH, DROPPED, END, FROZEN, N1, N2, NOT_LEADER, Fault, held_up
 from tests.facts import Facts
 
@@ -201,6 +202,17 @@ def test_a_statement_that_has_just_finished_quickly_goes_on(sim, meanwhile, valu
     with suppress(ReadCutOff):
         session.run(sql, values)
     assert (N2 in nodes_that_got(sim, sql)) == goes_on
+
+
+@pytest.mark.parametrize("fault", [STOPPED, KILLED_LATE, BLOCKED], ids=["transfer", "killed", "frozen"])
+@pytest.mark.parametrize("sql", ordinary.STATEMENTS)
+def test_ordinary_work_goes_on_at_its_first_run(sim, sql, fault):
+    sim.sqlite.executescript(ordinary.SCHEMA)
+    connection = Connection(sim.session("PRAGMA foreign_keys = 1"))
+    sim.fail(sql, fault)
+    with suppress(TransactionLost):
+        run_transaction(connection, lambda _: connection.execute(sql))
+    assert (N2 in nodes_that_got(sim, sql)) == (sql != ordinary.RECURSIVE or fault is STOPPED)
 
 
 def test_a_slow_run_is_no_evidence(sim):
