@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from ..driver import Session
+from ..errors import DatabaseError
 from ..output.console import Console
 from ..sqltext.extent import affected, dropped_column
 from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
 from ..wording import counted
-from .reading import ask
 
 _COUNTED = 100_000  # rows are counted only up to here, to keep it cheap
 
@@ -55,10 +55,15 @@ def _effect(statement: Statement, target: StatementTarget) -> str:
 
 def _rows_in_words(session: Session, table: StatementTarget) -> str:
     """The number of rows in words; "" if there are none, or there is no such table."""
-    rows = ask(session, f"SELECT count(*) FROM (SELECT 1 FROM {table.sql} LIMIT {_COUNTED + 1})")
-    if not rows or not rows[0][0]:
+    counting = f"SELECT count(*) FROM (SELECT 1 FROM {table.sql} LIMIT {_COUNTED + 1})"
+    try:
+        [[(count,)]] = session.own_queries.run([counting])
+    except DatabaseError as error:
+        if not error.survives:
+            raise
         return ""
-    count = int(rows[0][0])
+    if not count:
+        return ""
     if count > _COUNTED:
         return f"more than {_COUNTED:,} rows"
     return counted(count, "row")

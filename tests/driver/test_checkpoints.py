@@ -68,3 +68,14 @@ def test_a_refused_request_is_sent_again_and_runs_once(leader) -> None:
         for _ in until_refused(connection):
             for number, sql in enumerate(queries):
                 assert connection.query(sql, behind=queries[number + 1 :]).fetchall() == [(number,)]
+
+
+def test_our_own_queries_leave_an_empty_transaction_open(leader) -> None:
+    with Session([leader], "busy") as session:
+        for sql in "BEGIN", "SAVEPOINT a":
+            session.run(sql)
+        connection = session._state.link.connection
+        for number in until_refused(connection):
+            assert session.own_queries.run([f"SELECT {number}", "SELECT 0"]) == [[(number,)], [(0,)]]
+        for sql in "RELEASE a", "COMMIT":  # the server refuses each if it has nothing to end
+            session.run(sql)

@@ -106,6 +106,12 @@ class DeclaredTypes:
         self._check_version(connection, None)
         self._whole_schema(connection)
 
+    def schemas(self, connection: Connection) -> Sequence[str]:
+        """The names of the connection's schemas. Raises DatabaseError."""
+        if self._version is None:
+            self._check_version(connection, self._reply_timeout())
+        return self._whole_schema(connection).schemas
+
     def prepare(
         self, connection: Connection, statement: Statement, behind: Sequence[str], is_open: bool
     ) -> Sequence[str]:

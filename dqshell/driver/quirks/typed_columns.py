@@ -61,7 +61,7 @@ class TypedColumns:
 
     def __init__(self, schemas: Sequence[str]) -> None:
         self.guarded: dict[str, GuardedTable] = {}
-        self._schemas = schemas
+        self.schemas = schemas
         self._reached: set[str] = set()  # guarded tables that a trigger may write to
         self._columns: dict[str, set[str]] = {}  # folded names, by table
         self._views: set[str] = set()
@@ -72,7 +72,7 @@ class TypedColumns:
 
     @property
     def has_temporary_schema(self) -> bool:
-        return "temp" in self._schemas
+        return "temp" in self.schemas
 
     @property
     def _objects(self) -> str:
@@ -80,13 +80,13 @@ class TypedColumns:
         return _ALL_OBJECTS if self.has_temporary_schema else _MAIN_OBJECTS
 
     def read_all(self, ask: Ask) -> None:
-        for schema in self._schemas:
+        for schema in self.schemas:
             try:
                 rows = ask(_columns_query(schema, self._objects))
             except ProgrammingError:  # the server does not support some virtual table
                 rows = ask(_columns_query(schema, self._objects, _IS_STORED))
             self._add(rows, schema)
-        for schema in self._schemas:
+        for schema in self.schemas:
             self._views.update(fold(str(name)) for (name,) in ask(_views_query(schema)))
 
     def read_for_write(self, ask: Ask, table: str) -> None:

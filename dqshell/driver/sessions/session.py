@@ -36,6 +36,7 @@ from .temporary import TemporaryObjects
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
+    from .own_queries import OwnQueries
 
 _log = Logger(__name__)
 
@@ -272,6 +273,17 @@ class Session:
             yield
         finally:
             self.reads.unconfirmed = unconfirmed
+
+    @property
+    def own_queries(self) -> OwnQueries:
+        """Runs queries that leave no trace in the transaction. Only for dqshell's own commands."""
+        from .own_queries import OwnQueries  # only the prompt needs it
+
+        def query(sql: str) -> Page:
+            with self.own_reads():
+                return self.run(sql).fetchall()
+
+        return OwnQueries(self._state, self.keeper, self.connect, query)
 
     def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.

@@ -125,6 +125,8 @@ class Transaction:
         self.unbegun = self.undone = ""
         self._is_connected = False
         self._failed_savepoint: str | None = None
+        self._has_seen_data = False
+        self._deferral: list[str] = []  # its last PRAGMA defer_foreign_keys, if any
         # Names of the open savepoints, folded, oldest first. None stands for BEGIN, which no RELEASE can end.
         self._savepoints: list[str | None] = []
 
@@ -137,6 +139,7 @@ class Transaction:
         self.is_lost = stage not in (Stage.NONE, Stage.OPEN)
         self.is_open = stage is Stage.OPEN
         self.lock, self.has_changes = Lock.NONE, False
+        self._has_seen_data, self._deferral = False, []
         self._savepoints.clear()
         if stage is Stage.NONE:
             self.unbegun = self.undone = ""
@@ -186,6 +189,13 @@ class Transaction:
         """The statements that begin a transaction with the same savepoints."""
         return [BEGIN if name is None else f"{SAVEPOINT} {quoted(name)}" for name in self._savepoints]
 
+    @property
+    def replacement(self) -> list[str]:
+        """The statements that begin an equal transaction; none if it is not open, or has read or written anything."""
+        if not self.is_open or self._has_seen_data or self.blocks_others:
+            return []
+        return self.openers + self._deferral
+
     def would_commit(self, statement: Statement) -> bool:
         """Whether this statement makes changes permanent if it succeeds now."""
         if not self.is_open:
@@ -223,9 +233,11 @@ class Transaction:
     def gave_up_snapshot(self) -> None:
         """It had only read, and was replaced by one that holds nothing yet."""
         self.lock = Lock.NONE
+        self._has_seen_data = False
 
-    def took_snapshot(self) -> None:
+    def took_snapshot(self, sees_data: bool = True) -> None:
         self.lock = max(self.lock, Lock.SNAPSHOT)
+        self._has_seen_data = self._has_seen_data or sees_data
 
     # Statements after a loss.
 
@@ -274,7 +286,7 @@ class Transaction:
             self.lock = max(self.lock, Lock.PERHAPS_WRITE)
             self.has_changes = True
         elif not statement.control:
-            self.took_snapshot()
+            self.took_snapshot(sees_data=not (statement.is_local and statement.pragma))
             self.has_changes = self.has_changes or _ends_with_rollback(statement)
 
     def changed_nothing(self, had_changes: bool) -> None:
@@ -289,6 +301,8 @@ class Transaction:
             self.lock = Lock.NONE
         elif statement.changes_rows and not may_be_temporary:
             self.lock = Lock.WRITE
+        elif statement.pragma and _ends_with_rollback(statement):
+            self._deferral = [statement.sql]
 
     def _follow_control(self, statement: Statement) -> None:
         control = statement.control

@@ -1,0 +1,146 @@
+"""Run queries of our own before the user's statement, in one round trip, and leave the transaction as it was.
+
+The first read of a transaction gives it a snapshot, and its first write then fails if another client has committed in
+between. So if the user has not read or written anything yet, the queries are followed by ROLLBACK and by the statements
+that began the transaction. A second connection would avoid the snapshot, too, but it would cost more round trips, and
+would not see temporary tables.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from ...errors import Cancelled, DatabaseError, NotLeader, ProgrammingError, interrupted
+from ...sqltext.statement import ROLLBACK, Statement
+from ...wire.messages import ExecSql, QuerySql
+from ..node.connection import Connection, Unsent
+from ..quirks import partial_effects
+from ..quirks.refusals import spills
+from ..routing.reply import ReplyTimeout
+from .background import Keeper
+from .state import State
+
+Rows = Sequence[Sequence[Any]]
+
+# A server reads no further request while its answer waits to be read, so all of them must fit into the sockets.
+_MOST_CHARACTERS_AHEAD = 30_000
+
+
+class OwnQueries:
+    """Runs queries on a session. They bypass its guards, so they must be short, and return no typed column.
+
+    `connect` is the session's method, and `query` runs a query in its usual way.
+    """
+
+    def __init__(self, state: State, keeper: Keeper, connect: Callable[[], None], query: Callable[[str], Rows]) -> None:
+        self._state = state
+        self._keeper = keeper
+        self._connect = connect
+        self._query = query
+
+    def run(self, queries: Sequence[str]) -> list[Rows]:
+        """The rows of each query. Raises the first Error that one of them meets."""
+        with self._connection() as connection:
+            if connection is not None:
+                return [rows for part in _parts(queries) for rows in self._run_together(connection, part)]
+        # The session's usual way finds the next leader or the database, or says why nothing can be run.
+        return [self._query(sql) for sql in queries]
+
+    def schemas(self) -> Sequence[str]:
+        """The schemas in which the user may have tables. It adds no request to those that a query needs anyway."""
+        if self._state.temporary.are_there:
+            with self._connection() as connection:
+                if connection is not None:
+                    return self._state.declared.schemas(connection)
+        return ["main"]
+
+    @contextmanager
+    def _connection(self) -> Iterator[Connection | None]:
+        """The session's connection, if it is ready for queries. Errors that `run` can deal with end only the block."""
+        state, keeper = self._state, self._keeper
+        with keeper:
+            try:
+                self._connect()
+                connection = state.link.connection
+                if connection is None or state.link.is_bare or state.transaction.is_lost or state.temporary.lost:
+                    yield None
+                else:
+                    with self._following_failures(connection):
+                        yield connection
+            except Cancelled:
+                if not state.link.is_open:
+                    state.drop("interrupted", quietly=True)
+                raise interrupted(state.transaction.loss) from None
+            finally:
+                keeper.restart_clock()
+
+    @contextmanager
+    def _following_failures(self, connection: Connection) -> Iterator[None]:
+        try:
+            with Unsent(connection):
+                yield
+        except DatabaseError as error:
+            self._state.drop_if_closed(error)
+            if not (isinstance(error, NotLeader) or self._state.transaction.is_lost):
+                raise
+
+    def _run_together(self, connection: Connection, queries: Sequence[str]) -> list[Rows]:
+        link, transaction = self._state.link, self._state.transaction
+        # The statement that made a temporary table has set it already.
+        if not self._state.temporary.are_there and any(spills(Statement(sql), link.kind) for sql in queries):
+            connection.exec("PRAGMA temp_store=MEMORY")
+        openers = transaction.replacement
+        after = [ROLLBACK, *openers] if openers else []
+        connection.foresee(*[(QuerySql(0, sql), 0) for sql in queries], *[(ExecSql(0, sql, ()), 0) for sql in after])
+        requests = connection.requests
+        results: list[Rows] = []
+        failures = []
+        try:
+            for sql in queries:
+                limit = ReplyTimeout(link)
+                limit.has_rows = True
+                try:
+                    results.append(connection.query(sql, reply_timeout=limit).fetchall())
+                except DatabaseError as error:
+                    if connection.closed:
+                        raise
+                    failures.append(error)
+            if openers:
+                self._state.declared.rolled_back()
+                _begin_again(connection, openers, requests)
+            elif failures and transaction.is_open and not partial_effects.is_open(connection):
+                transaction.was_undone(failures[0].message)  # as after a lack of memory
+        except BaseException:
+            connection.close()  # the server may have no transaction now, so the user's statement must not follow
+            raise
+        if failures:
+            raise failures[0]
+        return results
+
+
+def _begin_again(connection: Connection, openers: Sequence[str], requests: int) -> None:
+    """Read the answers to ROLLBACK and the `openers`. `requests`: the connection's count after they were sent."""
+    with suppress(ProgrammingError):
+        for sql in ROLLBACK, *openers:
+            connection.exec(sql)
+        if connection.requests == requests:
+            return
+    # A request was repeated after a checkpoint, so nobody knows which of those behind it were refused.
+    with suppress(ProgrammingError):
+        connection.exec(ROLLBACK)
+    for sql in openers:
+        connection.exec(sql)
+
+
+def _parts(queries: Sequence[str]) -> Iterator[list[str]]:
+    """Divide the queries into lists that can be sent at once. The first of each may have any length."""
+    part: list[str] = []
+    for sql in queries:
+        if part and sum(map(len, part[1:])) + len(sql) > _MOST_CHARACTERS_AHEAD:
+            yield part
+            part = []
+        part.append(sql)
+    if part:
+        yield part
