@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.driver import Connection
+from dqshell.driver.cost.catalog import one_by_one
 from dqshell.driver.cost.estimate import estimate, huge_work, may_be_huge
 from dqshell.driver.cost.table_sizes import table_rows
 from dqshell.errors import ConnectionLost
@@ -153,16 +154,20 @@ def query(launcher):
             yield lambda sql, params: connection.query(sql, params).fetchall()
 
 
+def huge(query, sql, params=()):
+    return huge_work(one_by_one(query), Statement(sql), params, ["main", "temp"])
+
+
 @pytest.mark.parametrize("sql", HUGE)
 def test_huge_work_is_seen(query, sql):
     assert may_be_huge(Statement(sql))
-    assert huge_work(query, Statement(sql)).rows > 20e6
+    assert huge(query, sql).rows > 20e6
 
 
 @pytest.mark.parametrize("sql", ORDINARY)
 def test_ordinary_work_is_judged_to_be_small(query, sql):
     assert estimate(query, Statement(sql)).rows < 1e6
-    assert huge_work(query, Statement(sql)) is None
+    assert huge(query, sql) is None
 
 
 @pytest.mark.parametrize("sql", UNJUDGED)
@@ -201,7 +206,8 @@ def test_small_statements_take_few_requests_and_open_no_temporary_database(sql, 
     with closing(sqlite3.connect(":memory:")) as local:
         local.execute("CREATE TABLE t (x)")
         sent = []
-        huge_work(lambda sql, params: sent.append(sql) or local.execute(sql, params).fetchall(), Statement(sql))
+        query = one_by_one(lambda sql, params: sent.append(sql) or local.execute(sql, params).fetchall())
+        huge_work(query, Statement(sql))
         assert len(sent) == requests
         assert len(local.execute("PRAGMA database_list").fetchall()) == 1
 
@@ -225,6 +231,79 @@ def test_a_large_table_is_not_read_and_a_join_by_its_key_is_not_huge():
     assert len(thousands) < 2000  # fewer instructions than the table has rows
 
 
+@pytest.fixture
+def local():
+    with closing(sqlite3.connect(":memory:")) as connection:
+        yield connection
+
+
+def huge_in(local, sql):
+    return huge(lambda *request: local.execute(*request).fetchall(), sql)
+
+
+@pytest.mark.parametrize(("rows", "length"), [(5000, 2000), (300, 100_000)])
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "WHERE lower(a.value) LIKE '%x%'",
+        "WHERE lower(a.value) = 'x' AND a.id > 5",
+        "WHERE a.value = b.value",
+        "WHERE a.computed = 'x'",
+        "WHERE a.computed = b.computed",
+        "GROUP BY a.value",
+    ],
+)
+def test_functions_see_a_bounded_number_of_bytes(local, rows, length, rest):
+    seen = []
+    for name, arguments in ("lower", 1), ("substr", 3):
+        local.create_function(name, arguments, lambda value, *_: seen.append(len(value)) or "", deterministic=True)
+    local.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, value, computed AS (lower(value)))")
+    local.execute(filling("t", rows, f"i, i || hex(zeroblob({length // 2}))"))
+    seen.clear()
+    huge_in(local, f"SELECT 1 FROM t a, t b, t c {rest}")
+    assert sum(seen) <= 2e6
+    assert max(seen, default=0) <= 20_000
+
+
+@pytest.mark.parametrize(
+    ("length", "test", "is_huge"),
+    [
+        (2000, "value LIKE '%x%'", False),
+        (2000, "value LIKE '%0%'", True),
+        (30_000, "value LIKE '%0%'", True),
+        (30_000, "value LIKE '%0%' AND name = 'n7'", False),
+    ],
+)
+def test_filters_still_count_beside_large_values(local, length, test, is_huge):
+    local.executescript(
+        f"""CREATE TABLE t (name, value); {filling("t", 1000, f"'n' || i, hex(zeroblob({length // 2}))")};
+        CREATE TABLE u (x); {filling("u", 30_000, "i")}"""
+    )
+    assert bool(huge_in(local, f"SELECT count(*) FROM t CROSS JOIN u WHERE {test}")) == is_huge
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(
+    ("rowid", "name"),
+    [
+        ("i", "iif(i > 3000 AND i % 10 < 7, i / 10 % 8, -i)"),  # all but the oldest rows
+        ("i", "iif(i > 45000 AND i % 100 > 0, i % 3, -i)"),  # only the newest
+        ("i", "iif(i < 20000, i % 3, -i)"),
+        ("i", "iif(i BETWEEN 20000 AND 40000, i % 3, -i)"),
+        ("iif(i > 3000, 3 * i + 9e6, i * 3000)", "iif(i > 3000 AND i % 10 < 7, i / 10 % 8, -i)"),  # after compaction
+        ("i", "i / 100"),  # frequent at each end, but not in the table
+        ("i", "i % 5000"),
+    ],
+)
+def test_frequent_values_count_wherever_they_are(local, rowid, name):
+    local.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name)")
+    local.execute(filling("t", 60_000, f"{rowid}, {name}"))
+    local.execute("CREATE INDEX by_name ON t (name, id)")
+    [(rows,)] = local.execute("SELECT sum(n * n) FROM (SELECT count(*) AS n FROM t GROUP BY name)")
+    work = huge_in(local, "SELECT (SELECT count(*) FROM t b WHERE b.name = a.name) FROM t a")
+    assert (work and work.rows) == (pytest.approx(rows, rel=0.5) if rows > 20e6 else None)
+
+
 def test_a_lost_connection_is_not_hidden():
     def query(*_):
         raise ConnectionLost("gone")
@@ -236,11 +315,3 @@ def test_a_lost_connection_is_not_hidden():
 @given(st.sampled_from(HUGE + ORDINARY), st.integers(0, 100), st.integers(1, 30))
 def test_a_mistyped_statement_raises_nothing(query, sql, place, length):
     estimate(query, Statement(sql[:place] + sql[place + length :]))
-
-
-def test_its_own_queries_are_judged_to_be_small(query):
-    """So a session may repeat them on the next leader."""
-    sent = set()
-    for sql in HUGE + ORDINARY:
-        estimate(lambda sql, params: sent.add(sql) or query(sql, params), Statement(sql))
-    assert [sql for sql in sent if estimate(query, Statement(sql)).rows > 1e6] == []

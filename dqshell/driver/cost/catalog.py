@@ -1,29 +1,35 @@
-"""Look up the tables, views and triggers that a statement names, with few requests."""
+"""Look up the tables, views and triggers that a statement names, with one round trip for each level of views."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, quoted, text_literal
 from ...sqltext.schema import Query
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
+
+# Runs queries in one round trip, and returns the rows of each.
+Queries = Callable[[Sequence[str]], Sequence[Sequence[Sequence[Any]]]]
 
 _ROWID_NAMES = ("rowid", "_rowid_", "oid")
 _SCHEMA_TABLES = ("sqlite_master", "sqlite_schema")
 
 
 class StoredTable(NamedTuple):
-    """A table with pages of its own. The names of columns are folded."""
+    """A table with pages of its own. The names of columns are folded.
+
+    columns  except those that are computed when they are read, which may cost any amount of work
+    order    for a table WITHOUT ROWID: the name and collation of each column of its key, and whether it descends
+    """
 
     schema: str
     name: str
     columns: tuple[str, ...]
     key: tuple[str, ...] = ()
-    has_rowid: bool = True
+    order: tuple[tuple[str, str, int], ...] = ()
 
     @property
     def sql(self) -> str:
@@ -32,21 +38,27 @@ class StoredTable(NamedTuple):
     @property
     def rowid(self) -> str:
         """A name for its rowid; "" if there is none."""
-        return next((name for name in _ROWID_NAMES if self.has_rowid and name not in self.columns), "")
+        return next((name for name in _ROWID_NAMES if not self.order and name not in self.columns), "")
 
     def has(self, column: str) -> bool:
         return column in self.columns or column == self.rowid
 
 
 class Catalog:
-    """What has been read of the schemas for one estimate. It takes folded names, and "" for any schema."""
+    """What has been read of these schemas for one estimate. It takes folded names, and "" for any schema."""
 
-    def __init__(self, query: Query) -> None:
-        self._query = query
+    def __init__(self, queries: Queries, schemas: Iterable[str]) -> None:
+        self._queries = queries
         self._asked = set(_SCHEMA_TABLES)
-        self._schemas = ["temp", "main"]  # in the order in which SQLite searches them
+        self._schemas = sorted(map(fold, schemas), key=lambda name: name != "temp")  # as SQLite searches them
         self._objects: dict[tuple[str, str], StoredTable | str] = {}  # for a view, its SQL
         self._triggers: list[tuple[str, str]] = []
+
+    @classmethod
+    def of_all_schemas(cls, query: Query) -> Catalog:
+        """For a caller that does not know the schemas, and sends one query at a time."""
+        schemas = [name for (name,) in query("SELECT name FROM pragma_database_list", [])]
+        return cls(one_by_one(query), schemas)
 
     def table(self, schema: str, name: str) -> StoredTable | None:
         if name in _SCHEMA_TABLES:
@@ -65,8 +77,11 @@ class Catalog:
         return [sql for name, sql in self._triggers if name == table]
 
     def load_tables_of(self, sql: str) -> None:
-        """Look up at once all that this SQL reads."""
-        self._load(name for _, name in tables_read(tokens(sql)))
+        """Look up all that this SQL reads, also through views."""
+        texts = [sql]
+        while names := {name for text in texts for _, name in tables_read(tokens(text))} - self._asked:
+            self._load(names)
+            texts = [found for found in self._objects.values() if isinstance(found, str)]
 
     def _find(self, schema: str, name: str) -> StoredTable | str | None:
         self._load([name])
@@ -77,30 +92,37 @@ class Catalog:
         new = sorted(set(names) - self._asked)
         self._asked.update(new)
         if new:
-            # To read the temporary schema would open it, which matters to some servers (see `spills`).
-            for schema in self._read("main", new):
-                self._schemas.append(schema)
-                self._read(schema, new)
+            answers = self._queries([_listing(schema, new) for schema in self._schemas])
+            for schema, rows in zip(self._schemas, answers, strict=True):
+                self._keep(schema, rows)
 
-    def _read(self, schema: str, names: list[str]) -> list[str]:
-        """Read what one schema has under these names. Returns the schemas beside main that are open."""
-        rows = self._query(
-            f"""SELECT s.type, s.tbl_name, s.name, CASE WHEN c.cid > 0 THEN '' ELSE s.sql END, c.name, c.pk
-            FROM {quoted(schema)}.sqlite_master AS s
-            LEFT JOIN pragma_table_xinfo(CASE WHEN s.rootpage > 0 THEN s.name END, {text_literal(schema)}) AS c
-            WHERE s.type <> 'index' AND s.tbl_name COLLATE NOCASE IN ({", ".join(map(text_literal, names))})
-            UNION ALL SELECT 'schema', name, name, '', NULL, 0 FROM pragma_database_list WHERE name <> 'main'""",
-            [],
-        )
-        for (kind, name, _), group in groupby(rows, lambda row: tuple(row[:3])):
-            texts, columns, in_key = zip(*(row[3:] for row in group), strict=True)
+    def _keep(self, schema: str, rows: Sequence[Sequence[Any]]) -> None:
+        for (kind, name, sql), group in groupby(rows, lambda row: tuple(row[:3])):
             if kind == "trigger":
-                self._triggers.append((fold(name), texts[0]))
+                self._triggers.append((fold(name), sql))
             elif kind == "view":
-                self._objects[schema, fold(name)] = texts[0]
-            elif columns[0] is not None:
-                columns = tuple(map(fold, columns))
-                key = tuple(column for column, place in zip(columns, in_key, strict=True) if place)
-                has_rowid = not Definition(texts[0]).is_without_rowid
-                self._objects[schema, fold(name)] = StoredTable(schema, name, columns, key, has_rowid)
-        return [fold(name) for kind, name, *_ in rows if kind == "schema"]
+                self._objects[schema, fold(name)] = sql
+            elif columns := [row[3:] for row in group if row[3] is not None]:
+                self._objects[schema, fold(name)] = _stored_table(schema, name, columns)
+
+
+def _stored_table(schema: str, name: str, columns: Sequence[Sequence[Any]]) -> StoredTable:
+    """Each column has a name, a place in the primary key or 0, and for the `order` a collation and a direction."""
+    names = tuple(fold(column) for column, *_ in columns)
+    key = sorted((place, fold(column), collation, descends) for column, place, collation, descends in columns if place)
+    order = tuple((column, collation, descends) for _, column, collation, descends in key if collation)
+    return StoredTable(schema, name, names, tuple(column for _, column, *_ in key), order)
+
+
+def one_by_one(query: Query) -> Queries:
+    return lambda queries: [query(sql, []) for sql in queries]
+
+
+def _listing(schema: str, names: Sequence[str]) -> str:
+    """A query for what a schema has under these names, with a row for each column of a table."""
+    arguments = f"CASE WHEN s.rootpage > 0 THEN s.name END, {text_literal(schema)}"
+    return f"""SELECT s.type, s.tbl_name, CASE WHEN s.type <> 'table' THEN s.sql END, c.name, c.pk, k.coll, k."desc"
+        FROM {quoted(schema)}.sqlite_master AS s
+        LEFT JOIN pragma_table_xinfo({arguments}) AS c ON c.hidden <> 2
+        LEFT JOIN pragma_index_xinfo({arguments}) AS k ON c.pk AND k.seqno = c.pk - 1
+        WHERE s.type <> 'index' AND s.tbl_name COLLATE NOCASE IN ({", ".join(map(text_literal, names))})"""

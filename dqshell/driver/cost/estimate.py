@@ -19,17 +19,18 @@ from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from ...sqltext.triggers import Trigger
 from ...wire.values import Value
-from .catalog import Catalog
+from .catalog import Catalog, Queries, one_by_one
 from .loops import is_lookup
 from .nests import SLOW_PRAGMAS, Nests
 from .outline import Outline, TooComplex
 from .plan import read_plan
 from .samples import Samples
-from .table_sizes import sizes
+from .table_sizes import sizing
 
 _FEW = 500_000  # rows; an upper bound below this is not worth the requests for samples
 _HUGE = 20_000_000  # combinations that are examined
 _HUGE_IF_KEPT = 1_500_000  # those that are sorted, written or sent, which takes far longer
+_ROUNDS_OF_SAMPLES = 2  # the first answers tell which index can count rows, and which other columns matter
 _LONGEST_VALUE = 1000  # characters
 
 
@@ -52,12 +53,12 @@ def estimate(query: Query, statement: Statement, params: Sequence[Value] = ()) -
     """The work of a statement; None if it cannot be judged. Raises the errors that the connection does not survive."""
     if statement.verb in ("VACUUM", "ANALYZE", "REINDEX") or (statement.pragma and statement.pragma[0] in SLOW_PRAGMAS):
         return None
-    catalog = Catalog(query)
     try:
+        catalog = Catalog.of_all_schemas(query)
         outline = Outline(reading_part(_with_values(statement, params)), catalog)
         if has_other_subqueries(statement) or _fires_triggers(statement, catalog):
             return None
-        result, is_complete = _judge(query, outline)
+        result, is_complete = _judge(one_by_one(query), outline)
         if result.rows > 1 and _deletes_parents(statement, query):
             return None  # each row may cost a scan of every table that refers to it
     except (TooComplex, RecursionError):
@@ -78,28 +79,40 @@ def may_be_huge(statement: Statement) -> bool:
     return names > (1 if statement.verb in ("UPDATE", "DELETE") else 0)
 
 
-def huge_work(query: Query, statement: Statement, params: Sequence[Value] = ()) -> Estimate | None:
-    """The estimate for those parts of a statement that can be judged, if it is huge. Raises what `query` raises."""
+def huge_work(
+    queries: Queries, statement: Statement, params: Sequence[Value] = (), schemas: Sequence[str] = ("main",)
+) -> Estimate | None:
+    """The estimate for those parts of a statement that can be judged, if it is huge. Raises what `queries` raises.
+
+    It takes at most four round trips: one for the tables, one for the plan and the sizes, and two for samples. Each
+    level of views adds one.
+    """
     try:
-        outline = Outline(reading_part(_with_values(statement, params)), Catalog(query))
+        outline = Outline(reading_part(_with_values(statement, params)), Catalog(queries, schemas))
         if len(outline.sources) < 2:
             return None
-        result, _ = _judge(query, outline)
+        result, _ = _judge(queries, outline)
     except (TooComplex, RecursionError):
         return None
     return result if result.is_huge else None
 
 
-def _judge(query: Query, outline: Outline) -> tuple[Estimate, bool]:
+def _judge(queries: Queries, outline: Outline) -> tuple[Estimate, bool]:
     """The estimate for the parts that can be judged, and whether those are all."""
     if not outline.sources:
         return Estimate(1), True
-    plan = read_plan(query(f"EXPLAIN QUERY PLAN {outline.sql}", []))
     tables = {label: source.table for label, source in outline.sources.items() if source.table}
-    rows = sizes(query, sorted(set(tables.values())))
+    stored = sorted(set(tables.values()))
+    steps, *sizes = queries([f"EXPLAIN QUERY PLAN {outline.sql}", *map(sizing, stored)])
+    plan = read_plan(steps)
+    rows = {table: size for table, [(size,)] in zip(stored, sizes, strict=True)}
     nests = Nests(plan, outline, rows, None)
     if nests.work.examined > _FEW:
-        nests = Nests(plan, outline, rows, Samples(query, rows))
+        samples = Samples(rows)
+        for _ in range(_ROUNDS_OF_SAMPLES):
+            Nests(plan, outline, rows, samples)  # only to learn which samples it needs
+            samples.fetch(queries)
+        nests = Nests(plan, outline, rows, samples)
     work = nests.work
 
     loops = [(step, tables[step.label]) for step in work.nest if step.label in tables]

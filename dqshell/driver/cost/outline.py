@@ -192,7 +192,6 @@ class Outline:
             if not view:
                 source.table = self._catalog.table(schema, source.name)
                 return head
-            self._catalog.load_tables_of(view)
             head, scope = [_as_subquery(view)], _Scope()
         source.query = source.label
         self._query(head[0], scope, source.label)

@@ -1,22 +1,37 @@
-"""Tell from the first and the last rows of a table how many rows share a value, or pass a test."""
+"""Tell from samples of a table how many rows share a value, or pass a test.
+
+A sample is limited in rows and in bytes, and no expression is evaluated on a row beyond those limits.
+"""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Sequence
-from functools import cache
+from collections.abc import Iterable, Sequence
 from math import log2
 from typing import NamedTuple
 
 from ...sqltext.conditions import Condition
-from ...sqltext.quoting import quoted, text_literal
-from ...sqltext.schema import Query
-from .catalog import StoredTable
+from ...sqltext.quoting import quoted
+from .catalog import Queries, StoredTable
 from .table_sizes import COUNTED, counting
 
-_FETCHED = 1_000  # rows at each end whose values are compared here; to sort them could make the server write a file
+_COMPARED = 1_000  # rows at each end whose values are compared
+_SCATTERED = 500  # rows from all over a table; each costs the server a page
 _TESTED = 10_000  # rows at each end that the server tests
+_SAMPLED_BYTES = 500_000  # that the expressions read in one sample
+_LONGEST_VALUE_BYTES = 20_000  # a sample ends before a longer one, because LIKE or instr() may take quadratic time
+_USUAL_TEST_CHARACTERS = 200  # longer tests get a smaller sample
 _SEEKING = frozenset(("=", "==", "<", "<=", ">", ">=", "IS", "IN", "BETWEEN"))
+# What is added up over the values of a sample. `head`, `tail` and `apart` count the first, the last and the scattered
+# rows with one value.
+_FREQUENCIES = {
+    "sampled": "sampled",  # also those with NULL
+    "rows": "head + tail",
+    "different": "head + tail > 0",
+    "different at each end": "(head > 0) + (tail > 0)",
+    "pairs": "(head + tail) * (head + tail)",
+    "pairs across": "head * tail",
+    "scattered pairs": "(apart > 2) * apart * (apart - 1)",  # two rows may have the same value by chance
+}
 
 
 class Spread(NamedTuple):
@@ -28,71 +43,151 @@ class Spread(NamedTuple):
 
 
 class Samples:
-    """Reads samples of tables with these sizes, each only once."""
+    """Samples of tables with these sizes.
 
-    def __init__(self, query: Query, sizes: dict[StoredTable, int]) -> None:
-        self._rows = cache(lambda sql: query(sql, []))
+    To save round trips, the methods send nothing. They note which queries they lack, and answer with a guess. Call them
+    again after `fetch`.
+    """
+
+    def __init__(self, sizes: dict[StoredTable, int]) -> None:
         self._sizes = sizes
+        self._numbers: dict[str, list[float]] = {}
+        self._plans: dict[str, str] = {}
+
+    def fetch(self, queries: Queries) -> None:
+        """Ask for all numbers in one query: a server holds its second answer back until the first is acknowledged."""
+        counts = [sql for sql, numbers in self._numbers.items() if not numbers]
+        explained = [sql for sql, plan in self._plans.items() if not plan]
+        together = ["VALUES " + ", ".join(f"(({sql}))" for sql in counts)] if counts else []
+        answers = queries([*together, *explained]) if counts or explained else []
+        for sql, (text,) in zip(counts, answers[0] if counts else [], strict=True):
+            self._numbers[sql] = [float(word) for word in str(text).split()]
+        for sql, rows in zip(explained, answers[len(together) :], strict=True):
+            self._plans[sql] = rows[0][3]
 
     def spread(self, table: StoredTable, columns: Sequence[str]) -> Spread:
         size = self._sizes[table]
-        # As an expression, a value cannot crash the server by its declared type. Long ones are shortened.
+        # Long values are shortened, so that the server can sort them in memory. A temporary file would crash some.
         value = " || ',' || ".join(
             f"CAST(substr({name}, 1, 24) || substr({name}, 25 + max(0, length({name}) - 48)) AS TEXT)"
             for name in map(quoted, columns)
         )
-        first, last = self._ends(table, f"CAST({value} AS BLOB)", _FETCHED)
-        rows = self._rows(f"SELECT 0, x FROM ({first}) UNION ALL SELECT 1, x FROM ({last})")
-        head, tail = (Counter(row[1] for row in rows if row[0] == end and row[1] is not None) for end in (0, 1))
-        return _spread(head, tail, max(size / len(rows), 1)) if head or tail else Spread(1, 1, 1)
+        places = self._ends(table, _COMPARED)
+        common_tables = []  # as subqueries, they would be too deep for the parser of older SQLite
+        if table.rowid and size > 2 * _COMPARED:
+            common_tables.append(_scattered(table, size))
+            places.append((f"{table.sql} WHERE {table.rowid} IN scattered ORDER BY {table.rowid} DESC", _SCATTERED))
+        samples = [_sample(f"substr(CAST({value} AS BLOB), 1, 200)", columns, *place) for place in places]
+        common_tables += [f"sample{place} AS ({sql})" for place, sql in enumerate(samples)]
+        rows = " UNION ALL ".join(f"SELECT {place} AS place, x FROM sample{place}" for place in range(len(samples)))
+        counts = f"""WITH RECURSIVE {", ".join(common_tables)}
+            SELECT total(place < 2) AS sampled, total(place = 0 AND x NOTNULL) AS head,
+            total(place = 1 AND x NOTNULL) AS tail, total(place = 2 AND x NOTNULL) AS apart FROM ({rows}) GROUP BY x"""
+        totals = dict(zip(_FREQUENCIES, self._totals(_FREQUENCIES.values(), counts), strict=False))
+        return _spread(totals, size) if totals.get("rows") else Spread(1, 1, 1)
 
     def passing(self, table: StoredTable, tests: Sequence[Condition]) -> float:
         """How many rows pass all these tests."""
         size = self._sizes[table]
         if not tests:
             return size
-        ends = self._ends(table, f"1 AND {_all_of(tests)}", _TESTED)
-        first, last = self._rows("SELECT " + ", ".join(f"(SELECT total(x) FROM ({end}))" for end in ends))[0]
-        # What is rare at one end and absent at the other, such as the newest rows, is rare between them.
-        between = (first + last) / 2 if max(first, last) == _TESTED else max(min(first, last), 0.1)
-        return float(first + last + between * max(size / _TESTED - 2, 0))
+        columns = sorted({column.name for test in tests for column in test.columns if column})
+        share = min(_USUAL_TEST_CHARACTERS / len(_all_of(tests)), 1)
+        ends = [_sample(f"1 AND {_all_of(tests)}", columns, *end, share) for end in self._ends(table, _TESTED)]
+        counts = [totals for end in ends if (totals := self._totals(["x", "1"], end))]
+        rows = _passing(counts, size)
+        if counts and len(tests) > 1 and sum(tested for _, tested in counts) < min(size, _COMPARED):
+            # The long values of one column must not hide what the tests of the others tell.
+            return min(rows, *(self.passing(table, [test]) for test in tests))
+        return rows
 
     def found(self, table: StoredTable, tests: Sequence[Condition]) -> float:
         """The same for tests that an index may answer. In a large table, that is more exact than a sample."""
-        if tests and self._sizes[table] > 2 * _TESTED and all(test.operator in _SEEKING for test in tests):
-            rows = f"{table.sql} WHERE {_all_of(tests)}"
-            plan = self._rows(f"EXPLAIN QUERY PLAN SELECT 1 FROM {rows}")[0][3]
-            if plan.count("?") >= len(tests) and "ANY(" not in plan:
-                count: int = self._rows(counting(rows))[0][0]
-                return count if count < COUNTED else max(count, self.passing(table, tests))
-        return self.passing(table, tests)
-
-    def _ends(self, table: StoredTable, expression: str, most: int) -> tuple[str, str]:
-        """Two queries with the column x, for the first and the last rows. They do not overlap."""
-        key = [(table.rowid or "NULL", 0)]
-        if not table.has_rowid:
-            index = f"pragma_index_xinfo({text_literal(table.name)}, {text_literal(table.schema)})"
-            rows = self._rows(f'SELECT name, coll, "desc" FROM {index} WHERE "key"')
-            key = [(f"t.{quoted(name)} COLLATE {quoted(collation)}", descends) for name, collation, descends in rows]
-
-        def end(is_last: bool, limit: int) -> str:
-            order = ", ".join(f"{term} {'ASC' if descends == is_last else 'DESC'}" for term, descends in key)
-            return f"SELECT {expression} AS x FROM {table.sql} AS t ORDER BY {order} LIMIT {min(limit, most)}"
-
         size = self._sizes[table]
-        return end(False, size - size // 2), end(True, size // 2)
+        if not tests or size <= 2 * _COMPARED or any(test.operator not in _SEEKING for test in tests):
+            return self.passing(table, tests)
+        rows = f"{table.sql} WHERE {_all_of(tests)}"
+        plan = self._plans.setdefault(f"EXPLAIN QUERY PLAN SELECT 1 FROM {rows}", "")
+        if not plan:
+            return size
+        if plan.count("?") < len(tests) or "ANY(" in plan:
+            return self.passing(table, tests)
+        # The count stops at a limit. No round trip is left to ask for a sample after that.
+        sampled = self.passing(table, tests) if size > COUNTED else 0
+        [count] = self._numbers.setdefault(counting(rows), []) or [size]
+        return count if count < COUNTED else max(count, sampled)
+
+    def _totals(self, expressions: Iterable[str], query: str) -> list[float]:
+        """The sum of each expression over the rows of a query; none before they are fetched."""
+        totals = " || ' ' || ".join(f"total({expression})" for expression in expressions)
+        return self._numbers.setdefault(f"SELECT {totals} FROM ({query})", [])
+
+    def _ends(self, table: StoredTable, most: int) -> list[tuple[str, int]]:
+        """What follows FROM for the first and for the last rows, each with their number. They do not overlap."""
+        key = [(f"t.{quoted(name)} COLLATE {quoted(collation)}", descends) for name, collation, descends in table.order]
+        key = key or [(table.rowid or "NULL", 0)]
+        size = self._sizes[table]
+        ends = []
+        for is_last, half in enumerate((size - size // 2, size // 2)):
+            order = ", ".join(f"{term} {'ASC' if descends == is_last else 'DESC'}" for term, descends in key)
+            ends.append((f"{table.sql} AS t ORDER BY {order}", min(half, most)))
+        return ends
 
 
-def _spread(head: Counter[bytes], tail: Counter[bytes], scale: float) -> Spread:
-    """Conclude from the values at both ends to a table with `scale` times as many rows."""
-    counts = head + tail
+def _scattered(table: StoredTable, size: int) -> str:
+    """Common tables, of which `scattered` has rowids from all over a table.
+
+    Old rows may lie far apart, so the rowids are those that the table would have if all were as dense as the newest.
+    Steps by the golden ratio cover them evenly, and are in step with no pattern in the data.
+    """
+    rowid, ids = table.rowid, f"SELECT {table.rowid} FROM {table.sql}"
+    first, last, late = (f"({ids} ORDER BY 1 {end})" for end in ("", "DESC", f"DESC LIMIT 1 OFFSET {_COMPARED}"))
+    span = f"min(({last} - {late}) * {size / _COMPARED}, {last} - {first})"
+    return f"""steps(n) AS (SELECT 0 UNION ALL SELECT (n + 618034) % 1000000 FROM steps LIMIT {_SCATTERED}),
+        targets(dqshell_target) AS (SELECT {last} - CAST(n / 1e6 * {span} AS INT) FROM steps),
+        scattered AS MATERIALIZED (SELECT ({ids} WHERE {rowid} <= dqshell_target ORDER BY 1 DESC) FROM targets)"""
+
+
+def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share: float = 1) -> str:
+    """A query for an expression over these columns, as x. It ends before the row that would exceed a limit.
+
+    `rows` is what follows FROM. `share`: how much of the usual number of bytes it may read.
+    """
+    length = " + ".join(f"ifnull(length(CAST({quoted(name)} AS BLOB)), 0)" for name in columns)
+    lengths = f"(SELECT {length} AS bytes FROM {rows} LIMIT {most})"
+    limit = _SAMPLED_BYTES * share
+    # To add up is slow, and only needed if some value is longer than its equal part.
+    has_long = f"EXISTS (SELECT 1 FROM {lengths} WHERE bytes > {min(limit / max(most, 1), _LONGEST_VALUE_BYTES)})"
+    sums = f"""SELECT bytes, count(*) OVER w - 1 AS earlier, sum(bytes) OVER w AS so_far
+        FROM {lengths} WINDOW w AS (ROWS UNBOUNDED PRECEDING)"""
+    fitting = f"SELECT earlier FROM ({sums}) WHERE so_far > {limit} OR bytes > {_LONGEST_VALUE_BYTES}"
+    return f"SELECT {expression} AS x FROM {rows} LIMIT coalesce(CASE WHEN {has_long} THEN ({fitting}) END, {most})"
+
+
+def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
+    """Conclude from the rows that have passed and were tested at each end to a table of this size."""
+    shares = [passed / tested for passed, tested in counts if tested]
+    if not shares:
+        return size
+    passed, tested = (sum(numbers) for numbers in zip(*counts, strict=True))
+    # What is rare at one end and absent at the other, such as the newest rows, is rare between them.
+    between = sum(shares) / len(shares) if max(shares) == 1 else max(min(shares), 0.2 / tested)
+    return passed + between * max(size - tested, 0)
+
+
+def _spread(totals: dict[str, float], size: int) -> Spread:
+    """Conclude from the totals of _FREQUENCIES to a table of this size."""
+    different, rows = totals["different"], totals["rows"]
+    scale = max(size / totals["sampled"], 1)
     # If the two ends have the same values, the rows between them have no others. If they share none, the number of
     # values grows with the table.
-    values = len(counts) * scale ** log2(2 * len(counts) / (len(head) + len(tail)))
-    # The chance that two rows have the same value. One that is frequent at both ends is so in the whole table.
-    in_sample = sum(count * count for count in counts.values()) / counts.total() ** 2
-    across = sum(4 * head[value] * tail[value] for value in head) / counts.total() ** 2
-    return Spread(values, counts.total() * scale / values, max(in_sample * len(counts), across * values))
+    values = different * scale ** log2(2 * different / totals["different at each end"])
+    average = rows * scale / values
+    # From the chance that two rows have the same value. One that is frequent at both ends is so in the whole table.
+    in_sample = totals["pairs"] / rows**2 * different
+    across = 4 * totals["pairs across"] / rows**2 * values
+    scattered = totals["scattered pairs"] / _SCATTERED**2 * size / average
+    return Spread(values, average, max(in_sample, across, scattered))
 
 
 def _all_of(tests: Sequence[Condition]) -> str:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from ...sqltext.quoting import fold, quoted
+from ...sqltext.quoting import fold, text_literal
 from ...sqltext.schema import Query
 from .catalog import Catalog, StoredTable
 
@@ -15,19 +13,14 @@ _ROWS_IN_A_PAGE = 600  # at most
 
 def table_rows(query: Query, table: str) -> int:
     """The number of rows, which is approximate for a large table; 0 if no stored table has this name."""
-    found = Catalog(query).table("", fold(table))
-    return sizes(query, [found])[found] if found else 0
+    found = Catalog.of_all_schemas(query).table("", fold(table))
+    return int(query(sizing(found), [])[0][0]) if found else 0
 
 
-def sizes(query: Query, tables: Sequence[StoredTable]) -> dict[StoredTable, int]:
-    """The rows of each table. One request is enough for all that are small."""
-    if not tables:
-        return {}
-    counts = query("SELECT " + ", ".join(f"({counting(table.sql)})" for table in tables), [])[0]
-    return {
-        table: count if count < COUNTED else _large_size(query, table)
-        for table, count in zip(tables, counts, strict=True)
-    }
+def sizing(table: StoredTable) -> str:
+    """A query for that number. The server evaluates only as much of it as the table needs."""
+    large = f"coalesce(({_from_rowids(table)}), ({counting(table.sql, _COUNTED_IN_DOUBT)}))"
+    return f"SELECT coalesce(nullif(({counting(table.sql)}), {COUNTED}), {large}) AS size"
 
 
 def counting(rows: str, most: int = COUNTED) -> str:
@@ -35,19 +28,18 @@ def counting(rows: str, most: int = COUNTED) -> str:
     return f"SELECT count(*) FROM (SELECT 1 FROM {rows} LIMIT {most})"
 
 
-def _large_size(query: Query, table: StoredTable) -> int:
+def _from_rowids(table: StoredTable) -> str:
     """Conclude the size from the range of the rowids, if they are about as dense at its end as at its beginning."""
-    if table.rowid:
-        ids = [
-            f"total((SELECT {table.rowid} FROM {table.sql} ORDER BY 1 {order} LIMIT 1 OFFSET {offset}))"
-            for order in ("ASC", "DESC")
-            for offset in (0, COUNTED // 10)
-        ]
-        first, early, last, late = query(f"SELECT {', '.join(ids)}", [])[0]
-        narrow, wide = sorted((early - first, last - late))
-        if wide < 2 * narrow:
-            rows = int((last - first + 1) / wide * (COUNTED // 10))
-            # A gap in the middle can give more rows than there is room for.
-            if rows < _ROWS_IN_A_PAGE * query(f"PRAGMA {quoted(table.schema)}.page_count", [])[0][0]:
-                return max(rows, COUNTED)
-    return int(query(counting(table.sql, _COUNTED_IN_DOUBT), [])[0][0])
+    if not table.rowid:
+        return "NULL"
+    first, early, last, late = (
+        f"total((SELECT {table.rowid} FROM {table.sql} ORDER BY 1 {order} LIMIT 1 OFFSET {offset}))"
+        for order in ("ASC", "DESC")
+        for offset in (0, COUNTED // 10)
+    )
+    rows = f"CAST(span / max(head, tail) * {COUNTED // 10} AS INT)"
+    # A gap in the middle can give more rows than there is room for.
+    room = f"{_ROWS_IN_A_PAGE} * (SELECT * FROM pragma_page_count({text_literal(table.schema)}))"
+    return f"""SELECT max({rows}, {COUNTED})
+        FROM (SELECT {last} - {first} + 1 AS span, {early} - {first} AS head, {last} - {late} AS tail)
+        WHERE max(head, tail) < 2 * min(head, tail) AND {rows} < {room}"""
