@@ -165,6 +165,7 @@ def test_a_second_administrator_is_told_to_wait(three: Sandbox, monkeypatch: pyt
 @pytest.mark.slow
 def test_the_query_to_a_new_leader_leaves_no_database_behind() -> None:
     with running_cluster() as cluster:
+        allowing_checks(cluster)
         assert run(cluster, "health", "--prove", "--yes").code == 0
         for address in cluster.addresses:
             restart(cluster, address)  # they apply the log again

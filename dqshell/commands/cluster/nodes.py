@@ -152,7 +152,9 @@ def health(
 
     A voter counts as online if it follows the leader. It may still lag behind, or be unable to connect to the other
     voters. Only the quorum check of `--prove` finds that. The check pauses writes briefly, rolls back open
-    transactions, and may leave another voter as the leader.
+    transactions, and may leave another voter as the leader. If it cannot be made safely, or if fewer than a majority
+    of the voters may lead, a healthy cluster gets the exit code 7. On dqlite 1.18.2, the check needs the write lock of
+    a database, so name one if none is configured.
 
     With -C, or with the DATABASE of an application such as LXD, the application's own tables are checked, too: its list
     of members, members that are offline or evacuated, unfinished upgrades, and certificates. For Kubernetes, it finds a
@@ -173,6 +175,7 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
     """
+    from ...cluster.leadership.quorum_check import Unproven
     from ...monitoring import examination, health_check  # the other commands here do without the applications
 
     if format == _PROMETHEUS:
@@ -197,13 +200,16 @@ def health(
         raise examination.with_local_causes(error, call) from None
 
     checked = health_check.check(call, target, request)
+    exit_code = checked.exit_code(require_leader)
+    if exit_code is ExitCode.OK and isinstance(checked.proof, Unproven):
+        exit_code = ExitCode.REFUSED
     if format == _PROMETHEUS:
         from ...monitoring.metrics import show_metrics
 
         show_metrics(call, checked, cluster_label)
-        return checked.exit_code(require_leader)
+        return exit_code
     row = health_check.as_row(checked)
     text = [str(checked.health)] if quiet else list(health_check.in_words(checked))
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
-    return Result([row], columns, text, wraps=not quiet, exit_code=checked.exit_code(require_leader))
+    return Result([row], columns, text, wraps=not quiet, exit_code=exit_code)

@@ -91,7 +91,7 @@ def test_the_node_itself_releases_the_lock_under_which_it_hands_over(scene):
 
 
 @pytest.mark.parametrize(
-    ("words", "code"), [(["drain", N3], 0), (["drain", "--strict", N3], 7), (["health", "--prove"], 0)]
+    ("words", "code"), [(["drain", N3], 0), (["drain", "--strict", N3], 7), (["health", "--prove"], 7)]
 )
 @pytest.mark.parametrize("obstacle", ["no database", "transaction", "second database", "busy timeout", "error"])
 def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obstacle):
@@ -106,6 +106,20 @@ def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obst
     assert (done.code, done.stderr) == (code, Facts("not proven", remedy))
     assert (scene.transfers, scene.marked, scene.sim.is_locked, "can go down" in done.stdout) == ([], [], False, False)
     assert bool(scene.sim.weights.get(N3)) == (words == ["drain", N3])
+
+
+@pytest.mark.parametrize("form", ["json", "prometheus"])
+def test_health_still_reports_if_it_cannot_prove(scene, form):
+    done = scene.run("health", "--prove", "-f", form)
+    assert (done.code, done.stdout) == (7, Facts("green" if form == "json" else "dqlite_healthy"))
+
+
+@pytest.mark.parametrize(("never_lead", "code"), [([N2], 0), ([N2, N3], 7)])
+def test_health_proves_nothing_unless_a_majority_may_lead(scene, never_lead, code, tmp_path):
+    scene.know("db")
+    (tmp_path / "config.toml").write_text(f"[clusters.prod]\nnever_lead = {never_lead}\n")
+    done = scene.program("-C", "prod", "health", "--prove", "--yes", DQSHELL_CONFIG=str(tmp_path / "config.toml"))
+    assert (done.code, "not proven" in done.stderr) == (code, code == 7), done
 
 
 @pytest.mark.parametrize("words", [["remove", N3], ["assign", N3, "spare"], ["rolling-restart", N3]])
