@@ -308,8 +308,8 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
     """Give back the `roles` (by id) that members had before `node` was drained.
 
     Voters come first, but after dead ones that lose their vote, as in `drain`. Another member keeps its vote if the
-    cluster would otherwise tolerate fewer failures than now: somebody has changed it since the drain, and relies on
-    that vote.
+    cluster tolerates more failures with it than without, also counting the vote that `node` gets back: somebody has
+    changed the cluster since the drain, so that it relies on that vote.
     """
     changes = [member for member in members if roles.get(member.id, member.role) != member.role]
 
@@ -323,7 +323,7 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
     now: list[Member] = list(members)
     for member in changes:
         change = assign(now, _still_present(now, member), roles[member.id])
-        if member.id == node.id or Standing(change.after).tolerates >= Standing(members).tolerates:
+        if member.id == node.id or Standing(change.after).tolerates >= Standing(now).tolerates:
             steps += change.steps
             now = change.after
     return Plan(members, steps)

@@ -300,6 +300,9 @@ def test_a_drain_keeps_the_leadership_from_a_node_that_is_drained_next(words):
         ("V* V P P", {3: VOTER, 4: VOTER}, "4 V, 3 V"),
         ("V* V P P", {3: VOTER, 4: STANDBY}, "3 V, 4 S"),
         ("V* V V V", {4: VOTER}, ""),
+        ("V* S V P", {3: STANDBY, 4: VOTER}, "4 V"),
+        ("V* V V P V", {3: STANDBY, 4: VOTER}, "4 V"),
+        ("V* V V P V V", {3: STANDBY, 4: VOTER}, "4 V, 3 S"),
         ("V* V S V", {4: SPARE}, "4 P"),
     ],
 )
