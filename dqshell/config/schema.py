@@ -208,7 +208,13 @@ CLUSTER = _table(
     Key("http_host", TEXT, "the Host header, if nodes are reached through HTTPS by another address than their own"),
     Key("timeout", SECONDS, "seconds to wait for one node at each step, before the others are asked", 5.0),
     Key("wait", SECONDS, "seconds to wait for a leader while any node answers, and for a change to take effect", 15.0),
-    Key("busy_timeout", SECONDS, "seconds to retry while another writer holds the database", 5.0),
+    Key(
+        "busy_timeout",
+        SECONDS,
+        "seconds to retry while another writer holds the database. dqshell's own writes, such as a test write or a "
+        "restore, wait at least 5 s, unless that command is given the option",
+        5.0,
+    ),
     Key(
         "create",
         FLAG,
@@ -250,7 +256,8 @@ CLUSTER = _table(
         SECONDS,
         "roll back a transaction that runs no statement and fetches no rows for this many seconds; 0 for never. By "
         "default, this happens only on dqlite 1.18.2 and later, to a transaction that has only read: at the prompt "
-        "after 30 s, and in scripts and programs if other clients write a lot",
+        "after 30 s, and in scripts and programs if other clients write a lot. dqshell's own writes ignore a value "
+        "below 30",
     ),
     Key("preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"),
     Key("never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"),

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from dqshell.commands.framework import command_target
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.footprint import FOOTPRINTS, Action
 from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
@@ -249,9 +250,19 @@ def check_create(site: Site, setting: str) -> None:
     assert site.run(Case(setting, "restore", "DSN", COMMAND_LINE), False).code == 0
 
 
+WRITE_BY_THEMSELVES = {"health", "restore", "sessions"}
+
+
 def check_busy_timeout(site: Site, setting: str) -> None:
     have_nothing_to_write = {"compare", "settle", "undrain", "rolling-restart", "kube undelete", "kube restore"}
     for case in cases(setting, [use for use in uses_that(Action.WRITE) if use not in have_nothing_to_write]):
+        is_typed = (case.source, case.place) == ("option", COMMAND_LINE)
+        if command_of(case.use) in WRITE_BY_THEMSELVES and not is_typed:
+            for value, waits in (0, 5), (20, 20):
+                site.run(case, value, "--dry-run" if "--dry-run" in options_of(command_of(case.use)) else "")
+                is_fixed = case.source == "dot"  # at 20 ms
+                assert site.sessions[-1].limits.busy == (5 if is_fixed else waits), case
+            continue
         database = {"kube": "k8s", "sessions": "controller"}.get(case.use.split()[0], "d")
         with Session(site.addresses, database) as writer:
             writer.run("BEGIN IMMEDIATE")
@@ -274,6 +285,12 @@ def check_time_limit(site: Site, setting: str) -> None:
             continue  # busy_timeout takes the same way, from every source
         done = site.run(case, 77)
         assert (done.code, getattr(site.sessions[-1].limits, limit)) == (0, 77), (case, done)
+
+
+@pytest.mark.parametrize(("use", "idle"), [("restore", None), ("health --write", None), ("sql", 20), ("import", 20)])
+def test_a_short_idle_timeout_is_only_for_the_statements_of_the_user(site: Site, use: str, idle: float | None) -> None:
+    done = site.run(Case("idle_timeout", use, "own file", COMMAND_LINE), 20)
+    assert (done.code, site.sessions[-1].limits.idle) == (0, idle), done
 
 
 def check_fresh(site: Site, setting: str) -> None:
@@ -387,7 +404,9 @@ def test_without_a_wait_a_search_ends_when_each_node_was_asked() -> None:
     assert len(rounds) == 1
 
 
-def test_the_json_of_health_tells_whether_the_write_succeeded(site: Site) -> None:
+def test_the_json_of_health_tells_whether_the_write_succeeded(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(command_target, "SHORTEST_WAIT_SECONDS", 0.0)
+
     def last_field(*words: str) -> object:
         [row] = json.loads(within("-s", f"dqlite://{site.servers}?busy_timeout=0", "health", "-fjson", *words).stdout)
         return row.popitem()

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
-from ...cluster.status.target import Target
 from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
@@ -21,6 +20,7 @@ from ...output.console import Console, Verbosity
 from ...render.settings import Settings
 from ...system.environment import Environment
 from ...system.shell_command import GIVEN, shell_command
+from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 from .result import Result
@@ -179,11 +179,11 @@ class Call:
         return name
 
     @cached_property
-    def target(self) -> Target:
+    def target(self) -> CommandTarget:
         """The selected cluster."""
         return self.reach()
 
-    def reach(self, quietly: bool = False) -> Target:
+    def reach(self, quietly: bool = False) -> CommandTarget:
         """The selected cluster. `quietly`: ask and report nothing."""
         chosen = self.chosen
         servers = chosen.servers()
@@ -207,7 +207,7 @@ class Call:
         network.application = application_of(chosen, self.environment.variables)
         network.remembered = remembered_clusters()
         network.lost_locks = LostLocks(settings.lost_locks())
-        return Target(
+        target = CommandTarget(
             network.via.as_members(addresses),
             network,
             chosen.seconds("wait"),
@@ -221,6 +221,8 @@ class Call:
             readonly=self.readonly,
             may_create=chosen["create"] is not False,
         )
+        target.typed_busy_timeout = self.values.get("busy_timeout")
+        return target
 
     @property
     def names_cluster(self) -> bool:
@@ -339,6 +341,7 @@ class Call:
         session = cluster.session(
             database,
             console,
+            limits=cluster.limits_of_user,
             same_cluster_only=not self.environment.interactive,
             unsafe=bool(self.values.get("unsafe")),
             exactly_once=self.exactly_once,
@@ -368,7 +371,8 @@ class AtPrompt(Call):
         self._session = session = shell.session
         self.console = shell.console
         self.chosen = shell.chosen
-        self.target = Target.of(session)
+        self.target = cast(CommandTarget, CommandTarget.of(session))
+        self.target.typed_busy_timeout = values.get("busy_timeout")
         if values.get("wait") is not None:
             self.target.wait = values["wait"]
         self.database = session.database or None
