@@ -1,16 +1,23 @@
 """Locate the files that dqshell keeps for the user, according to the XDG Base Directory Specification.
 
 After `sudo -E`, we are root, but HOME and XDG_* are still those of the caller. Root's files there would lock that user
-out. So root writes in its own home, as after a plain `sudo`. What the caller's directories have, from the user or from
-earlier versions, shows through: readers pass a path to `copies`, `newest` or `names`, and delete it with `remove`.
+out. So our directories are then in root's home, as after a plain `sudo`. Root also reads the caller's files: readers
+pass a path to `copies`, `newest` or `names`, and delete it with `remove`.
+
+The record of unfinished work, such as a drain, must be found by whoever goes on with it: the caller, or root after
+either form of sudo. So `share` gives that file to the caller, and leaves a link to it in root's directory. The link
+belongs to the caller, too, which tells a later run of root whose file it is. There is only one file, so whoever
+finishes the work removes the record for all.
 """
 
 from __future__ import annotations
 
 import os
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 
+from .atomic_file import sync_directory
 from .shell_command import exact_command
+from .user_files import UserFile
 
 _USUAL = {"XDG_STATE_HOME": ".local/state", "XDG_DATA_HOME": ".local/share"}
 
@@ -51,10 +58,11 @@ def home() -> str:
 def copies(path: str | os.PathLike[str]) -> list[str]:
     """The same file or folder in the caller's directory, if it exists there, and then the path itself.
 
-    Never write to the first: the caller can put a link in its place.
+    Only `share` writes to the first, because the caller can put a link in its place.
     """
-    if of_caller := _in_directory_of_caller(path):
-        return [os.path.join(*of_caller), os.fspath(path)]
+    of_caller = _of_caller(path)
+    if of_caller is not None and os.path.exists(of_caller.path):
+        return [of_caller.path, os.fspath(path)]
     return [os.fspath(path)]
 
 
@@ -78,26 +86,42 @@ def names(folder: str | os.PathLike[str]) -> list[str]:
 
 def remove(path: str | os.PathLike[str]) -> None:
     """Delete all `copies` of a file, as far as that is possible."""
-    if of_caller := _in_directory_of_caller(path):
-        with suppress(OSError):
-            _unlink_below(*of_caller)
+    for file in _of_caller(path), _linked(path):
+        if file is not None:
+            with suppress(OSError):
+                file.remove()
     with suppress(OSError):
         os.unlink(path)
 
 
-def _unlink_below(directory: str, relative: str) -> None:
-    """Delete a file. On the way from the directory to it, follow only links to folders that the caller owns."""
-    *folders, name = relative.split("/")
-    descriptor = None
-    with ExitStack() as stack:
-        for folder in directory, *folders:
-            entry = os.lstat(folder, dir_fd=descriptor)
-            descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY, dir_fd=descriptor)
-            stack.callback(os.close, descriptor)
-            opened = os.fstat(descriptor)
-            if not os.path.samestat(entry, opened) and opened.st_uid != _caller():
-                return
-        os.unlink(name, dir_fd=descriptor)
+def share(path: str, data: bytes) -> bool:
+    """Write the caller's copy of a file, and make the path a link to it.
+
+    Returns False if there is no caller, or if that fails, as in a home on NFS. Root must then write a file of its own.
+    """
+    file = _of_caller(path) or _linked(path)
+    if file is None:
+        return False
+    link = f"{path}.{os.getpid()}.partial"
+    try:
+        file.write(data)
+    except OSError:
+        return False
+    with suppress(OSError):  # without the link, only a plain `sudo` misses the file
+        os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
+        os.symlink(file.path, link)
+        os.lchown(link, file.user, -1)
+        os.rename(link, path)
+        sync_directory(os.path.dirname(path))
+    return True
+
+
+def make_folder(path: str | os.PathLike[str]) -> None:
+    """Make a folder, and if possible the caller's copy, so that a lock covers both. Raises OSError."""
+    os.makedirs(path, exist_ok=True)
+    if folder := _of_caller(path):
+        with suppress(OSError):
+            folder.make_folder()
 
 
 def how_to_mend(error: OSError) -> str | None:
@@ -196,14 +220,26 @@ def _named_directory(variable: str) -> str:
     return os.path.join(base, "dqshell")
 
 
-def _in_directory_of_caller(path: str | os.PathLike[str]) -> tuple[str, str] | None:
-    """The caller's directory, and the path from there, if it has a file like this one of ours."""
-    if not _caller():
+def _of_caller(path: str | os.PathLike[str]) -> UserFile | None:
+    """The place in the caller's directory that corresponds to this path in ours, whether or not anything is there."""
+    caller = _caller()
+    if not caller:
         return None
     for variable in _USUAL:
         own, named = _own_directory(variable), _named_directory(variable)
         if own != named and own in _steps(os.fspath(path)):
-            relative = os.path.relpath(path, own)
-            if os.path.exists(os.path.join(named, relative)):
-                return named, relative
+            return UserFile(os.path.join(named, os.path.relpath(path, own)), caller)
     return None
+
+
+def _linked(path: str | os.PathLike[str]) -> UserFile | None:
+    """The user's file, if we are root, and the path is a link that `share` has made."""
+    if os.geteuid() != 0:
+        return None
+    try:
+        target, owner = os.readlink(path), os.lstat(path).st_uid
+    except OSError:
+        return None
+    if owner == 0 or not os.path.isabs(target):
+        return None
+    return UserFile(target, owner)

@@ -43,14 +43,18 @@ def load(
 def save(path: str | os.PathLike[str], facts: object, private: bool = False) -> None:
     """Replace the file, and return when it is on disk. Raises Error.
 
-    If it is `private`, only its owner can read it, and its directory if that is new.
+    If it is `private`, only its owner can read it, and its directory if that is new. After `sudo -E`, the owner is the
+    user who ran sudo.
     """
     path = os.fspath(path)
+    data = f"{json.dumps(facts, indent=1)}\n".encode()
+    if directories.share(path, data):
+        return
     try:
         os.makedirs(os.path.dirname(path), 0o700 if private else 0o777, exist_ok=True)
         check_writable(os.path.dirname(path))
         with AtomicFile(path, replace=True, needs_lock=False) as atomic:
-            atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
+            atomic.file.write(data)
             atomic.publish(private)
     except OSError as error:
         raise cannot("write", path, error).amended(advice=directories.how_to_mend(error) or "") from None

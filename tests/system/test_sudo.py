@@ -1,4 +1,4 @@
-"""After `sudo -E`, root leaves nothing in the caller's home, and still finds what is there."""
+"""After `sudo -E`, root leaves nothing of its own in the caller's home, and both find the records of either."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import json
 import os
 import shlex
 import subprocess
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 import pytest
@@ -55,6 +55,20 @@ def as_earlier_versions():
         yield
 
 
+@contextmanager
+def as_the_caller():
+    with pytest.MonkeyPatch.context() as patch, as_another_user():
+        patch.delenv("SUDO_UID")
+        yield
+
+
+@contextmanager
+def after_plain_sudo():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("HOME", directories._home_of_root())
+        yield
+
+
 def store():
     drain_records.new(MEMBERS[0], MEMBERS).save()
     rolling.new(MEMBERS, []).save()
@@ -74,13 +88,55 @@ def follow(advice):
 
 
 @pytest.mark.parametrize("variables", [(), ("XDG_STATE_HOME", "XDG_DATA_HOME")])
-def test_root_stores_nothing_in_the_callers_home(home, cluster, database, monkeypatch, variables):
+def test_all_that_root_stores_in_the_callers_home_is_the_callers(home, cluster, database, monkeypatch, variables):
     for name in variables:
         monkeypatch.setenv(name, str(home / name))
     store()
     assert within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)").code == 0
-    assert not list(home.iterdir())
+    assert {path.lstat().st_uid for path in home.rglob("*")} == {USER}
+    assert [path.suffix for path in files(home)] == [".json"] * 3
     assert not sandbox.default_directory().startswith(str(home))
+
+
+def records():
+    return [drain_records.find(MEMBERS[0], MEMBERS), rolling.load(MEMBERS), *journal().doubts()[0]]
+
+
+@pytest.mark.parametrize("finisher", [as_the_caller, after_plain_sudo, nullcontext])
+def test_all_see_the_records_until_one_of_them_finishes_the_work(home, finisher):
+    everybody = as_the_caller, after_plain_sudo, nullcontext
+    store()
+    drain_records.note_early_undrain(MEMBERS[0], MEMBERS)
+    with finisher():
+        run = rolling.load(MEMBERS)
+        run.restarted.append(MEMBERS[0].address)
+        run.save()
+    for somebody in everybody:
+        with somebody():
+            drain, run, doubt = records()
+            assert (drain.id, run.restarted, doubt.statement) == (1, [MEMBERS[0].address], "COMMIT")
+            assert drain_records.early_undrain(MEMBERS[0], MEMBERS)
+            assert drain_records.warnings() == []
+
+    with finisher():
+        drain, run, doubt = records()
+        drain.forget()
+        run.forget()
+        journal().remove(doubt)
+    for somebody in everybody:
+        with somebody():
+            assert (records(), journal().doubts()[1]) == ([None, None], [])
+
+
+def test_root_keeps_the_records_if_the_callers_home_cannot_take_them(home):
+    (home / ".local").write_text("")
+    store()
+    assert len(list(filter(None, records()))) == 3
+
+
+def test_the_caller_does_not_join_the_rolling_restart_of_root(home):
+    with rolling.only_run(MEMBERS), as_the_caller():
+        assert rolling.is_running(MEMBERS)
 
 
 def test_a_directory_that_is_not_the_callers_is_used(home, monkeypatch, tmp_path):
@@ -95,11 +151,11 @@ def test_what_was_stored_there_is_found_until_it_is_settled(home):
     assert queries.find("one", Preferences({})) == "SELECT 1;\n"
     assert list(open_history(pytest.fail, lambda: True).load_history_strings()) == ["SELECT 2"]
     assert journal().has(journal().doubts()[0][0])
+    assert files(home) == before
     run = rolling.load(MEMBERS[:2])
     run.restarted.append(MEMBERS[0].address)
     run.save()
     assert rolling.load(MEMBERS).restarted == run.restarted
-    assert files(home) == before
 
     run.forget()
     journal().remove(DOUBT)

@@ -1,8 +1,8 @@
 """Records of drained nodes: what `drain` changed, so that `undrain` can restore it.
 
 The state directory has a file for each drained node. Each holds all members, because ids alone do not identify a
-cluster: the first node of every cluster has the same id. An empty file beside them tells that a node was undrained
-before it had restarted.
+cluster: the first node of every cluster has the same id. The time of another file beside them tells when a node was
+undrained before it had restarted.
 """
 
 from __future__ import annotations
@@ -171,9 +171,8 @@ def marked(members: Sequence[Member]) -> list[Member]:
 
 def note_early_undrain(node: Member, members: Sequence[Member]) -> None:
     """Remember that the node is undrained before it has restarted. Its machine may be shutting down."""
-    with suppress(OSError):
-        _directory().mkdir(parents=True, exist_ok=True)
-        _note_of(node, members).touch()
+    with suppress(Error):
+        state_file.save(_note_of(node, members), {})
 
 
 def early_undrain(node: Member, members: Sequence[Member]) -> float | None:
@@ -197,7 +196,7 @@ def one_at_a_time() -> Iterator[None]:
     """Allow only one drain at a time on this machine, if its file system supports locks."""
     with ExitStack() as stack:
         with suppress(OSError):
-            _directory().mkdir(parents=True, exist_ok=True)
+            directories.make_folder(_directory())
             stack.enter_context(state_file.locked(_directory(), wait=True))
         yield
 

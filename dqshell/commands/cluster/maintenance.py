@@ -239,8 +239,9 @@ def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member],
         _refuse_during_rolling_restart(node, members, record)
     if record is None and node.role != VOTER and not node.is_managed and stopped is None:
         raise Error(
-            f"this machine has no record of a drain of {node.address}; it is a {ROLE_NAMES[node.role]}",
-            advice=f"Undrain it on the machine where it was drained. {_how_to_undrain_by_hand(node, members)}",
+            f"this user has no record of a drain of {node.address} on this machine; it is a {ROLE_NAMES[node.role]}",
+            advice="Undrain it on the machine where it was drained, as the same user, and with sudo if the drain had "
+            f"it. {_how_to_undrain_by_hand(node, members)}",
         )
     if not operator.dry_run:
         operator.policy.awaited.add(node.address)

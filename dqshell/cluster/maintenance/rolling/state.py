@@ -135,7 +135,7 @@ def load(members: Sequence[Member]) -> RunState | None:
     """The state that an earlier run has left for this cluster. Raises Refused if it cannot be read."""
     _check_access()
     path = _folder(members) / _FILE
-    if not os.path.lexists(directories.newest(path)):
+    if not os.path.exists(directories.newest(path)):
         return None
     state = _read(path)
     if state is None:
@@ -162,7 +162,7 @@ def only_run(members: Sequence[Member]) -> Iterator[None]:
     folder = _folder(members)
     with ExitStack() as stack:
         try:
-            folder.mkdir(parents=True, exist_ok=True)
+            directories.make_folder(folder)
             sync_directory(str(folder.parent))
             # On a file system without locks, the drain markers still keep two runs apart.
             is_ours = stack.enter_context(state_file.locked(folder))
