@@ -297,6 +297,12 @@ class Console(Listener):
     def warning(self, message: str) -> None:
         self.tell("warning", message, shown=True)
 
+    def reminder(self, message: str, advice: str = "") -> None:
+        """Warn of a lasting condition that the user may have chosen. -q hides it, or each run from cron would mail."""
+        self.tell("warning", message, shown=not self._verbosity.quiet)
+        if advice:
+            self.tell("hint", advice, shown=not self._verbosity.quiet)
+
     def detail(self, message: str) -> None:
         if message != self._last_detail:  # repeated attempts are reported once
             self._last_detail = message

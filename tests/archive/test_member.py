@@ -94,6 +94,11 @@ def lxd(tmp_path: Path) -> Machine:
     return Machine(tmp_path, "lxd", "nodes", "nodes_roles")
 
 
+def test_a_quiet_run_does_not_remind_of_keys(lxd: Machine) -> None:
+    done = lxd.archive("-q")
+    assert (done.code, done.stderr, "server.crt" in lxd.kept) == (0, "", True)
+
+
 def test_keys_are_kept_only_on_request(lxd: Machine) -> None:
     write(lxd.home, "server.ca", "-----BEGIN EC PRIVATE KEY-----")
     done = lxd.archive()
@@ -102,6 +107,7 @@ def test_keys_are_kept_only_on_request(lxd: Machine) -> None:
     assert lxd.archive().stderr == ""
     done = lxd.verify()
     assert (done.code, done.stderr) == (0, Facts("cannot be brought back", *KEYS))
+    assert lxd.verify("-q").stderr == ""
 
     (lxd.to / MEMBER).chmod(0o644)
     assert lxd.archive("--with-keys").stderr == ""

@@ -81,7 +81,8 @@ def archive(
     the archive has a gap that you have not accepted.
 
     The archive also keeps the files that identify this member to its application, such as certificates. To come back on
-    a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere.
+    a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere. -q hides the
+    warnings about these files, unless --with-keys was given and has failed.
 
     TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO
     and --at.
@@ -178,15 +179,17 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
 def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
     """Raises Error only `with_keys`: whoever may read just the data directory can still archive that."""
     try:
-        if warning := member.keep_in(to, with_keys):
-            console.warning(warning)
+        warning = member.keep_in(to, with_keys)
     except Error as error:
         problem = f"the entries were copied, but not the member's files: {error.message}"
         if with_keys:
             raise Error(problem, advice=error.advice) from None
-        console.warning(problem)
-        if error.advice:
-            console.tell("hint", error.advice, shown=True)
+        console.reminder(problem, error.advice)
+        return
+    if warning and with_keys:  # what was asked for was not done
+        console.warning(warning)
+    elif warning:
+        console.reminder(warning)
 
 
 def _accept_gaps(console: Console, to: str) -> None:
@@ -343,9 +346,10 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
     if lacks:
-        call.console.warning(f"{application.title} cannot be brought back from {path} alone: it lacks {listed(lacks)}")
-        advice = "Archive a member with -C and --with-keys, or save these files elsewhere."
-        call.console.tell("hint", advice, shown=True)
+        call.console.reminder(
+            f"{application.title} cannot be brought back from {path} alone: it lacks {listed(lacks)}",
+            "Archive a member with -C and --with-keys, or save these files elsewhere.",
+        )
     elif not problems.texts:
         member = f"the member {address}" if address else "its server"
         if application.files.is_tested:
