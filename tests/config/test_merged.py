@@ -12,7 +12,7 @@ import pytest
 from dqshell.config import settings
 from dqshell.driver import connect
 from tests.cli.program import within
-from tests.config.machines import closed, public, write
+from tests.config.machines import closed, cluster_yaml, public, write
 from tests.facts import Facts
 
 SYSTEM = "/etc/dqshell/config.toml"
@@ -73,6 +73,21 @@ def test_a_file_that_cannot_be_read_is_not_taken_for_absent(root, path):
         for words in ["config", "-C", "prod"], ["config"], ["config", "check"]:
             done = run(root, *words)
             assert f"cannot read {root}{SYSTEM}" in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("path", ["etc/dqshell", "etc/dqshell/config.toml", "keys", "keys/cluster.yaml", "keys/a.crt"])
+def test_what_the_machine_keeps_for_root_is_no_mistake(root, path):
+    tls = f"[clusters.tls]\nservers = 'a.invalid:1'\nca = '{root}/keys/a.crt'\n" if path.endswith("crt") else ""
+    write(root, SYSTEM, tls or f"[clusters.prod]\nservers = 'file://{root}/keys/cluster.yaml'\n")
+    write(root, "keys/cluster.yaml", cluster_yaml(["a.invalid:1"]))
+    write(root, "keys/a.crt")
+    write(root, OWN, "")
+    run(root, "config", "check")  # imports what another user may be unable to read
+    with closed(root / path):
+        done, quiet = run(root, "config", "check"), run(root, "config", "check", "-q")
+    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("not checked", "cannot read", "sudo"))
+    assert f"{SYSTEM}: no mistakes" not in done.stderr
+    assert (quiet.code, quiet.stderr) == (0, "")
 
 
 def test_mistakes_are_found_in_both_files(root):

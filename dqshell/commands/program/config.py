@@ -15,7 +15,7 @@ from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
 from ..framework.result import Result
-from .config_mistakes import mistakes
+from .config_mistakes import mistakes, mistakes_of_machine
 
 
 @click.command(cls=Command)
@@ -67,6 +67,9 @@ def _printable(value: Setting | None, key: Key) -> Setting | None:
 def check(call: Call) -> Result:
     """Look for mistakes in the configuration files, and print each with its line. Exits with 1 if there are any.
 
+    The machine's file, and the keys that it names, may be meant for root alone. If you may not read them, a notice says
+    that they were not checked.
+
     Examples:
       dqshell config check
     """
@@ -76,13 +79,12 @@ def check(call: Call) -> Result:
         raise ConfigurationError("no configuration file is used", advice=f"{settings.CONFIG} is empty.")
     rows = []
     for path in settings.paths(variables) or [own]:
-        try:
-            found = mistakes(call, path)
-        except ConfigurationError as error:
-            if path == own:
-                raise
-            found = [error.message]  # which must not hide the mistakes in the user's file
-        if not found:
+        found, denied = (mistakes(call, path), []) if path == own else mistakes_of_machine(call, path)
+        for text in denied:
+            call.console.notice(f"not checked: {text}")
+        if denied:
+            call.console.notice(f"to check all of {path}, run this command with sudo")
+        elif not found:
             call.console.notice(f"{path}: no mistakes")
         rows += [{"file": path, "mistake": text} for text in found]
     messages = [row["mistake"] for row in rows]

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from ...config.file import ConfigFile, Problem, read
 from ...config.merged import Configuration
 from ...config.schema import CLUSTER, is_fingerprint
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import is_pem, where_from
-from ...errors import Error, InterfaceError
+from ...errors import ConfigurationError, Error, InterfaceError
 from ...render.settings import Settings as Format
 from ..framework.call import Call
 from ..framework.options import choose
@@ -19,32 +20,56 @@ from ..framework.options import choose
 def mistakes(call: Call, path: str) -> list[str]:
     """The mistakes in the configuration file, with their lines. Raises ConfigurationError if there is no file."""
     file = read(path)
-    file.problems += _problems_of_values(call, file)
+    file.problems += [finding.problem for finding in _findings(call, file)]
     return file.messages()
 
 
-def _problems_of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
+def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
+    """The mistakes in the machine's file, and what this user may not read, and so cannot check.
+
+    That is no mistake: the file, or a key that it names, may be meant for root alone.
+    """
+    try:
+        file = read(path)
+    except ConfigurationError as error:
+        return ([], [error.message]) if _was_denied(error) else ([error.message], [])
+    findings = list(_findings(call, file))
+    file.problems += [finding.problem for finding in findings if not finding.is_denied]
+    found = file.messages()
+    file.problems = [finding.problem for finding in findings if finding.is_denied]
+    return found, file.messages()
+
+
+class _Finding(NamedTuple):
+    """`is_denied`: its cause is that this user may not read a file."""
+
+    problem: Problem
+    is_denied: bool = False
+
+
+def _findings(call: Call, file: ConfigFile) -> Iterator[_Finding]:
     """Mistakes that appear only when a setting is used."""
     if "mode" in file.shell:
         try:
             choose(Format(), str(file.shell["mode"]))
         except InterfaceError as error:
-            yield f"mode: {error.message}", ("shell", "mode")
+            yield _Finding((f"mode: {error.message}", ("shell", "mode")))
     if "theme" in file.shell:
         try:
             call.prompt.check_theme(str(file.shell["theme"]))
         except ValueError as error:
-            yield f"theme: {error}", ("shell", "theme")
+            yield _Finding((f"theme: {error}", ("shell", "theme")))
     for name in file.clusters:
-        yield from _problems_of_cluster(call, file, name)
+        yield from _findings_of_cluster(call, file, name)
 
 
-def _problems_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Problem]:
+def _findings_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[_Finding]:
     """The mistakes of one cluster: files that cannot be read, and settings that a command would refuse."""
     values = file.clusters[name]
     unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
     for key in unreadable:
-        yield f"{key}: cannot read {where_from(str(values[key]))}", ("clusters", name, key)
+        path = str(values[key])
+        yield _Finding((f"{key}: cannot read {where_from(path)}", ("clusters", name, key)), _is_denied(path))
     if "servers" in values and not unreadable:
         # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
         trial = Call(call.environment, {})
@@ -52,9 +77,25 @@ def _problems_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Pr
             trial.chosen = select({"cluster": name}, {}, Configuration(file))
             trial.reach(quietly=True)
         except Error as error:
-            yield error.message, ("clusters", name, "servers")
+            yield _Finding((error.message, ("clusters", name, "servers")), _was_denied(error))
 
 
 def _is_usable(value: str) -> bool:
     """Whether a certificate or key is given in place, or as a file that can be read."""
     return is_fingerprint(value) or is_pem(value) or os.access(value, os.R_OK)
+
+
+def _is_denied(path: str) -> bool:
+    """Whether a file that cannot be read exists, or lies in a folder into which we may not look."""
+    try:
+        os.stat(path)
+    except (OSError, ValueError) as error:
+        return isinstance(error, PermissionError)
+    return True
+
+
+def _was_denied(error: BaseException | None) -> bool:
+    """Whether an error goes back to a lack of permission."""
+    while error is not None and not isinstance(error, PermissionError):
+        error = error.__context__
+    return error is not None
