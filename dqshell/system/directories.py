@@ -14,10 +14,12 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
-from .atomic_file import sync_directory
 from .shell_command import exact_command
-from .user_files import UserFile
+
+if TYPE_CHECKING:  # only a run under sudo needs it
+    from .user_files import UserFile
 
 _USUAL = {"XDG_STATE_HOME": ".local/state", "XDG_DATA_HOME": ".local/share"}
 
@@ -102,17 +104,12 @@ def share(path: str, data: bytes) -> bool:
     file = _of_caller(path) or _linked(path)
     if file is None:
         return False
-    link = f"{path}.{os.getpid()}.partial"
     try:
         file.write(data)
     except OSError:
         return False
     with suppress(OSError):  # without the link, only a plain `sudo` misses the file
-        os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
-        os.symlink(file.path, link)
-        os.lchown(link, file.user, -1)
-        os.rename(link, path)
-        sync_directory(os.path.dirname(path))
+        file.link_from(path)
     return True
 
 
@@ -225,6 +222,8 @@ def _of_caller(path: str | os.PathLike[str]) -> UserFile | None:
     caller = _caller()
     if not caller:
         return None
+    from .user_files import UserFile
+
     for variable in _USUAL:
         own, named = _own_directory(variable), _named_directory(variable)
         if own != named and own in _steps(os.fspath(path)):
@@ -242,4 +241,6 @@ def _linked(path: str | os.PathLike[str]) -> UserFile | None:
         return None
     if owner == 0 or not os.path.isabs(target):
         return None
+    from .user_files import UserFile
+
     return UserFile(target, owner)

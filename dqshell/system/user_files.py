@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 
+from .atomic_file import sync_directory
+
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY
 
 
@@ -42,6 +44,15 @@ class UserFile:
                     os.unlink(partial, dir_fd=folder)
                 raise
             os.fsync(folder)
+
+    def link_from(self, path: str) -> None:
+        """Replace a path in a folder of root by a link to the file. The link belongs to the user."""
+        partial = f"{path}.{os.getpid()}.partial"
+        os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
+        os.symlink(self.path, partial)
+        os.lchown(partial, self.user, -1)
+        os.rename(partial, path)
+        sync_directory(os.path.dirname(path))
 
     def make_folder(self) -> None:
         with self._opened(self.path, create=True):
