@@ -10,6 +10,9 @@ from ..applications import Application
 from ..cluster.status.node import View
 from ..data_directory.damage import DELETED
 from ..data_directory.names import METADATA
+from ..driver import SPARE, VOTER
+from ..driver.routing.absent import run_health_on
+from ..driver.routing.cluster_identity import keys
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted
@@ -17,6 +20,7 @@ from .app_files import how_to_move
 from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
+from .two_clusters import is_only_voter, two_clusters
 
 _SHOWN = 3  # damaged places
 _LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
@@ -48,6 +52,9 @@ def causes(
     subject = f"the node of {place.shown}"
     if address:
         subject = f"the node of this machine, {address},"
+    if split := two_clusters(inspection, application, view, subject):
+        yield from split
+        return
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:
         join = _ending_with(application.add_command())
@@ -59,7 +66,7 @@ def causes(
     ]
     yield from (f"{subject} {fault}" for fault in faults)
     if not faults and asked:
-        yield f"{subject} {_process_advice(inspection, application, address)}"
+        yield f"{subject} {_process_advice(inspection, application, view, address)}"
 
 
 def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[str]:
@@ -69,9 +76,12 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
         if note.finding.kind == "full":
             yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
     refill = _refill_advice(inspection, application, view, address)
+    is_left_out = _is_left_out(inspection, view, address)
     for diagnosis in inspection.damage[:_SHOWN]:
-        # If the others can send all data, that replaces the remedies for single files.
-        advice = "" if refill else " ".join([diagnosis.remedy, *diagnosis.to_type])
+        # If the data is to come from the others, that replaces the remedies for single files.
+        advice = (
+            "" if refill or (is_left_out and diagnosis.is_loss) else " ".join([diagnosis.remedy, *diagnosis.to_type])
+        )
         if advice and len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
             advice = f"For the remedy, run: {shell_command('dqshell', 'inspect', directory)}"
         file = os.path.join(directory, diagnosis.finding.file)
@@ -81,6 +91,20 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
         yield f"has damage in {counted(len(more), 'more place')}. Run: {command}"
     if refill:
         yield f"can get all data from the others. {refill}"
+    if is_left_out:
+        yield (
+            "must stay stopped. Keep its data, but do not recover from it: count it as lost, and follow the advice "
+            "above for the other members. When they have a leader, run this check here again."
+        )
+
+
+def _is_left_out(inspection: Inspection, view: View, address: str) -> bool:
+    """Whether the node has lost data, and the advice for the cluster builds on other members that are running."""
+    if view.leader_is_confirmed or not any(diagnosis.is_loss for diagnosis in inspection.damage):
+        return False
+    others = [node for node in view.nodes if node.address != address]
+    has_data = any(node.is_online and node.members and node.role not in (None, SPARE) for node in others)
+    return has_data or bool(view.absent(others).rejecting)
 
 
 def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
@@ -152,9 +176,15 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     return f"{first} Otherwise, {how_to_move(members, force)}."
 
 
-def _process_advice(inspection: Inspection, application: Application, address: str) -> str:
+def _process_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
     """Say what to do about a node whose files and address have no fault."""
     service = application.service(inspection.place.path)
+    absent = view.absent(view.nodes)
+    if absent.rejecting:
+        state = "running" if inspection.running else "stopped"
+        return f"is {state}, and no fault was found in its log. First find out why the others reject this machine."
+    if inspection.running and address in absent.unusable:
+        return f"is running ({inspection.reason}), but cannot be asked. Check the certificates, and see its log."
     if inspection.running:
         restart = _ending_with(service.restart)
         return f"is running ({inspection.reason}), and its files show no fault. See its log, or restart it{restart}"
@@ -167,7 +197,26 @@ def _process_advice(inspection: Inspection, application: Application, address: s
         if note.finding.kind in ("format", DELETED):
             file = os.path.join(inspection.place.shown, note.finding.file)
             return f"is stopped, and may not start because of {file}: {note.finding.what}. {note.means} {note.advice}"
+    if is_only_voter(inspection) and len(view.voters) > 1 and not view.leader_is_confirmed:
+        return (
+            "is stopped, and is the only voter by its files, so it needs no other node. The nodes that answer list "
+            f"other voters, so ignore the advice above, and start only this node{_ending_with(service.start)}"
+        )
+    if unknown := _voters_of_another_cluster(inspection, view):
+        return (
+            f"is stopped, and its files list voters that this cluster does not have, so there may be two clusters. "
+            f"Before you start it, {run_health_on(unknown)}."
+        )
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
+
+
+def _voters_of_another_cluster(inspection: Inspection, view: View) -> list[str]:
+    """The other voters in the files of a voter, if the cluster that has a leader has none of them as a member."""
+    voters = [member for member in inspection.directory.members if member.role == VOTER]
+    if not view.leader_is_confirmed or inspection.member not in voters:  # what other nodes know may be old
+        return []
+    others = [member for member in voters if member != inspection.member]
+    return [member.address for member in others] if keys(others).isdisjoint(keys(view.members())) else []
 
 
 def _ending_with(command: str) -> str:

@@ -1,7 +1,14 @@
 """Ask the members of a cluster whether it still works, before its data is recovered.
 
 This machine's files and processes say nothing about the others. Only an answer proves that they have a leader, and only
-a refused connection suggests that a node is stopped. Everything else is reported as not checked.
+a refused connection suggests that a node is stopped. A node that answers, but cannot be asked, counts as running:
+
+    what answers                                          a recovery is refused
+    a node that we trust, and that rejects us             always: it may lead a cluster that has left this member out
+    something that may be a node with other certificates  if it is needed to make the running voters a majority
+    a program that is no node, such as a web server       never
+
+Everything else is reported as not checked.
 """
 
 from __future__ import annotations
@@ -15,7 +22,8 @@ from ..cluster.status.probe import ask_nodes
 from ..cluster.status.quorum import majority
 from ..data_directory.configuration import StoredMember
 from ..driver import VOTER, Network
-from ..driver.transport.dial import NotAccepted, NotConnected
+from ..driver.routing.absent import answer_in
+from ..driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
 from ..errors import ConfigurationError
 from ..wording import listed, plural
 
@@ -29,6 +37,8 @@ class Answers:
     stopped: list[str] = field(default_factory=list)  # the connection is refused
     unreached: dict[str, str] = field(default_factory=dict)  # not even their machines answer
     listening: dict[str, str] = field(default_factory=dict)  # a program accepts the connection, but does not talk to us
+    unusable: list[str] = field(default_factory=list)  # those of `listening` that answer, and may be nodes
+    rejecting: list[str] = field(default_factory=list)  # those of `unusable` that do not accept our certificate
 
     @property
     def answering(self) -> list[str]:
@@ -56,6 +66,24 @@ class Answers:
                 return f"a majority of its voters answers ({listed(present)}), and may elect a leader at any moment"
         return ""
 
+    def objection(self, members: Iterable[StoredMember]) -> str:
+        """Why the data of one of these members must not be changed beside the others; "" if nothing shows that."""
+        if self.sign_of_life:
+            return f"the cluster is still running: {self.sign_of_life}"
+        reason = self._why_it_may_work(members)
+        return f"the cluster may still be running: {reason}" if reason else ""
+
+    def _why_it_may_work(self, members: Iterable[StoredMember]) -> str:
+        if self.rejecting:
+            verbs = plural(len(self.rejecting), "is running, but rejects", "are running, but reject")
+            reasons = "; ".join(dict.fromkeys(self.listening[address] for address in self.rejecting))
+            return f"{listed(self.rejecting)} {verbs} this machine ({reasons})"
+        voters = {member.address for member in members if member.role == VOTER}
+        running = sorted(voters.intersection([*self.answering, *self.unusable]))
+        if voters.intersection(self.unusable) and len(running) >= majority(len(voters)):
+            return f"a majority of its voters answers ({listed(running)}), though not all of them can be asked"
+        return ""
+
     def doubts(self, read: Collection[str]) -> Iterator[str]:
         """What speaks against a recovery, but proves nothing. `read`: the nodes whose directories we have."""
         if self.sign_of_life:
@@ -64,9 +92,9 @@ class Answers:
             yield f"still running, without a leader, and perhaps with newer data: {listed(running)}"
         if self.foreign:
             yield f"in use by a cluster with other members: {listed(self.foreign)}"
-        if self.listening:
+        if listening := {address: why for address, why in self.listening.items() if address not in self.rejecting}:
             yield (
-                f"could not be asked, although a program listens there: {_with_reasons(self.listening)}. The cluster "
+                f"could not be asked, although a program listens there: {_with_reasons(listening)}. The cluster "
                 "may still work. If it needs certificates, name it with -C"
             )
         if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
@@ -84,7 +112,8 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Ans
     nodes: dict[str, Node] = {}
     for network in ways:
         for node in ask_nodes(addresses, network, None, {}, None).nodes:
-            if node.address not in nodes or _has_answered(node):  # the first way is the likeliest, so its error stays
+            # The first way is the likeliest, so its error stays unless another one has found out more.
+            if node.address not in nodes or _knowledge(node) > _knowledge(nodes[node.address]):
                 nodes[node.address] = node
         answers = _sort(nodes.values(), known)
         addresses = list(answers.listening)
@@ -96,6 +125,16 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Ans
 def _has_answered(node: Node) -> bool:
     """Unlike `is_online`, this also holds for a node that leads a second cluster, or has no data."""
     return node.named_leader is not None
+
+
+def _knowledge(node: Node) -> int:
+    """How much its answer tells about a node, as a rank."""
+    if _has_answered(node):
+        return 3
+    answer = answer_in(node.error)
+    if isinstance(answer, Rejected):
+        return 2
+    return int(answer is not None)
 
 
 def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:
@@ -114,6 +153,11 @@ def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:
             answers.unreached[node.address] = node.error.message
         else:
             answers.listening[node.address] = node.error.message
+            answer = answer_in(node.error)
+            if answer is not None and not isinstance(answer, OtherProgram):
+                answers.unusable.append(node.address)
+            if isinstance(answer, Rejected):
+                answers.rejecting.append(node.address)
     return answers
 
 

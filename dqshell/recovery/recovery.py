@@ -26,7 +26,7 @@ from ..system.shell_command import shell_command
 from ..wording import listed
 from . import recover_directory
 from .app_files import JOIN, belongs_to_app, new_app_files
-from .data_owner import APP, INFO, Owner, application_of, owner_of, why_running
+from .data_owner import APP, INFO, Owner, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .database_copies import Copies
 from .deleted_databases import check_deletions
@@ -91,6 +91,7 @@ class Recovery:
     obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
     corrected: list[str] | None = None  # the application's files that were changed, too; None until that has succeeded
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
+    outdated_servers: list[str] = field(default_factory=list)  # the places of settings that name no remaining node
 
     @property
     def kept(self) -> list[StoredMember]:
@@ -150,6 +151,19 @@ class Recovery:
         return bool(self.answers.sign_of_life) and not self.is_drill
 
     @property
+    def objection(self) -> str:
+        """Why the answers of the members forbid it; "" if they do not."""
+        # A cluster at other addresses calls none of the old members, so it need not be known whether they work.
+        is_harmless = self.is_drill or (self.is_apart and not self.answers.sign_of_life and not self._is_in_place)
+        return "" if is_harmless else self.answers.objection(self.before)
+
+    @property
+    def is_of_a_copy(self) -> bool:
+        """Whether the target is not the directory from which its node runs: an archive, or another machine's data."""
+        own = [member.address for member in self.before if member.id == self.target.id]
+        return isinstance(self.target.directory.files, PackedFolder) or not any(map(is_of_this_machine, own))
+
+    @property
     def running(self) -> list[str]:
         """Reasons to believe that a node runs on this machine right now, which must not."""
         target = self.target
@@ -162,14 +176,26 @@ class Recovery:
     @property
     def dangers(self) -> list[str]:
         """Reasons not to do it."""
-        dangers = []
-        if self.splits_the_cluster:
-            dangers.append(f"the cluster is still running: {self.answers.sign_of_life}")
+        dangers = [self.objection] if self.objection else []
         if self.moved and (objection := self.application.move_objection(self.source.tables)[0]):
             dangers.append(objection)
         if self.source.directory.damage:
             dangers.append(f"{self.source.shown} is damaged")
-        return dangers + [f"a node is running: {reason}" for reason in self.running]
+        return dangers + self._running_nodes
+
+    @property
+    def dangers_of_a_real_run(self) -> list[str]:
+        """Those of the `dangers` that do not fail a dry run. People rehearse with a copy while the cluster is in use,
+        and often without its certificates."""
+        if not self.objection or (self.splits_the_cluster and not self.is_of_a_copy):
+            return []
+        if not self.is_of_a_copy or why_running(self.target.path, ()):
+            return [self.objection]
+        return [self.objection, *self._running_nodes]
+
+    @property
+    def _running_nodes(self) -> list[str]:
+        return [f"a node is running: {reason}" for reason in self.running]
 
     @property
     def doubts(self) -> list[str]:

@@ -25,6 +25,11 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
     yield from _about_the_lost(recovery)
     yield from recovery.application.steps_for_lost(recovery.for_the_application)
     yield from _growing(recovery)
+    for place in recovery.outdated_servers:
+        yield (
+            f"Add {listed([member.address for member in recovery.kept])} to {place}, which names no remaining node. "
+            "Until then, dqshell does not find the cluster. Do that here, and on every machine with the same setting."
+        )
 
 
 def _steps_of_a_drill(recovery: Recovery) -> Iterator[str]:

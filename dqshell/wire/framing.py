@@ -45,6 +45,10 @@ class PeerSpeaksHttp(RemoteProtocolError):
     """The answer is that of a web server, as in front of the nodes of LXD."""
 
 
+class PeerSpeaksTls(RemoteProtocolError):
+    """The answer is a record of TLS, as from a node that needs certificates."""
+
+
 class FilesStart(Frame):
     """The start of a FILES response, whose body of `length` bytes is still arriving. `body` is empty.
 
@@ -160,7 +164,7 @@ def _check_stranger(head: bytes) -> None:
     if head.startswith(b"HTTP/"):
         raise PeerSpeaksHttp("the peer speaks HTTP, not dqlite")
     if head[0] in (0x15, 0x16) and head[1] == 3 and 1 <= head[2] <= 4 and head[4] not in _LARGE:
-        raise RemoteProtocolError("the peer speaks TLS")
+        raise PeerSpeaksTls("the peer speaks TLS")
 
 
 def _complaint(kind: int, length: int, head: bytes, is_first: bool) -> str:

@@ -92,7 +92,7 @@ def _best(view: View, policy: Policy) -> Node:
     if view.cut_off:
         raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
     absent = view.absent(view.voters)
-    advice = absent.about_silence() or "Add another voter first."
+    advice = absent.about_those_not_down() or "Add another voter first."
     if absent.down:
         advice = f"Start {' or '.join(absent.down)} first."
     raise Refused("no other voter answers, so the leadership cannot move", advice=advice)
@@ -106,7 +106,7 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
             advice = f"{view.application.title} chooses the voters. Name one of them, or no node."
         raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
     if not node.is_online:
-        silence = view.absent([node]).about_silence()
+        silence = view.absent([node]).about_those_not_down()
         raise Refused(
             f"{node.address} does not answer ({node.error}), so it cannot lead",
             advice=silence or f"Start {node.address} first, or name no node to choose the best voter.",

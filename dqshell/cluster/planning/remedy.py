@@ -33,7 +33,7 @@ class _Cure(NamedTuple):
 
 
 def _is_down(member: Member) -> bool:
-    return not member.answers and not member.replaced and not member.silent
+    return not member.answers and not (member.replaced or member.silent or member.unusable)
 
 
 def _undrained(member: Member) -> Member:
@@ -45,6 +45,7 @@ _CURES = (
     _Cure(
         "wait for or restart {} (perhaps busy or frozen)", lambda one: one.silent, lambda one: one.changed(online=True)
     ),
+    _Cure("find out why {} cannot be asked", lambda one: one.unusable, lambda one: one.changed(online=True)),
     _Cure(
         "fix the network between the leader and {}",
         lambda one: one.cut_off,

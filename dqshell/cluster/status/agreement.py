@@ -54,7 +54,7 @@ def contradictions(view: View) -> Iterator[Remark]:
         if node.listed_as:
             yield about(node, _has_a_new_address(node, node.listed_as))
     for node in view.nodes:
-        if not node.is_online or node.role == SPARE:
+        if not node.is_online or node.role == SPARE or node.awaits_data:
             continue  # leaders do not update spares, so their lists may be old
         names_another = view.leader is not None and node.named_leader != view.leader.address
         if node.role == VOTER and names_another and not node.claims_to_lead:  # only voters know the leader

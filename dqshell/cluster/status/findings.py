@@ -6,16 +6,17 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from itertools import permutations
 
+from ...driver.routing.absent import run_health_on
 from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
 
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
 
 
 def likely_causes(voter: str) -> str:
-    """Why a voter that names the leader may fail to take over, as advice."""
+    """Where to look if a voter that names the leader fails to take over. Its answers do not tell the cause."""
     return (
-        f"Likely causes: {voter} cannot connect to the other voters, although they reach it (check firewalls in both "
-        "directions); or it lags behind (check its link and its disk)."
+        f"The cause is not known. First {run_health_on([voter])}. If that shows no fault, check whether {voter} cannot "
+        "connect to the other voters (firewalls, in both directions), or lags behind (its link and its disk)."
     )
 
 
@@ -52,7 +53,7 @@ class Findings:
 
     @property
     def problems(self) -> list[str]:
-        """The findings, with their likely causes."""
+        """The findings, with where to look for their causes."""
         failures = [f"{self.failure(address)}. {self.advice(address)}" for address in self.failed]
         return [*failures, *self.unheard()]
 

@@ -8,11 +8,14 @@ from itertools import zip_longest
 from ...driver import SPARE, STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
+from ...driver.routing.absent import run_health_on
 from ...driver.routing.cluster_identity import keys
 from ...driver.routing.no_leader import ELECTION, nobody_elected
 from ...system.shell_command import shell_command
+from ...wording import counted
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
 from .findings import Findings
+from .hints import hint_for
 from .node import Node, View
 from .quorum import Member, Standing
 
@@ -26,7 +29,6 @@ class Health:
 
     `leader`: the address of a node that says it leads. `is_confirmed`: whether a majority of the voters agrees.
     `named_leader`: the leader that a majority names, even if this machine cannot reach it.
-    `hint`: what to do about silent or empty nodes, unless a problem says that; or "".
     """
 
     def __init__(
@@ -45,7 +47,7 @@ class Health:
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
         self.standing = _standing(view, proof)
-        self.hint = _hint(view)
+        self._view = view
         self._numbers = _numbers(view, self.standing)
         self._may_have_quorum = self.standing.works or _quorum_is_unknown(view)
         self._is_known = view.authority is not None
@@ -84,6 +86,11 @@ class Health:
     def warnings(self) -> list[str]:
         return [self._with_name(remark) for remark in self._warnings]
 
+    @property
+    def hint(self) -> str:
+        """What to do about the nodes that do not take part, unless a problem says that; or ""."""
+        return hint_for(self._view)
+
     def _with_name(self, remark: Remark) -> str:
         name = self._names.get(remark.subject)
         return f"{name}: {remark.text}" if name and remark.subject else remark.text
@@ -119,7 +126,7 @@ def _named_by_a_majority(view: View) -> str | None:
 
 def _standing(view: View, proof: Findings | None) -> Standing:
     """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
-    if view.leader is None and not _quorum_is_unknown(view):
+    if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)  # these numbers tell how many must come back
     failed = proof.failed if proof else {}
     return Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
@@ -133,7 +140,13 @@ def answering(view: View) -> Standing:
 def _quorum_is_unknown(view: View) -> bool:
     """Whether the cluster may work although too few voters count: we do not reach it, or an election may succeed."""
     may_elect = view.leader is None and view.majority_answers
-    return may_elect or view.unreached_leader is not None or _lacks_tunnels(view)
+    return may_elect or view.unreached_leader is not None or _lacks_tunnels(view) or _cannot_ask_enough(view)
+
+
+def _cannot_ask_enough(view: View) -> bool:
+    """Whether a majority of the voters may be running, if those count that answer, but cannot be asked."""
+    online = sum(node.is_online for node in view.voters)
+    return online < view.quorum <= online + len(view.absent(view.voters).unusable)
 
 
 def _lacks_tunnels(view: View) -> bool:
@@ -145,6 +158,9 @@ def _numbers(view: View, standing: Standing) -> str:
     """The votes, and what they mean. It says "NO QUORUM" only if that is certain."""
     if view.has_busy_leader:
         return f"{standing.counts}: the leader is busy or frozen"
+    if _cannot_ask_enough(view):
+        unusable = view.absent(view.voters).unusable
+        return f"{standing.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
     if view.unreached_leader is not None:
         return f"{standing.counts}: this machine cannot reach the leader"
     if _lacks_tunnels(view):
@@ -189,6 +205,8 @@ def _leadership_problem(view: View, leaderless: float) -> Remark | None:
         return Remark(f"{error.message}. {error.advice}", view.unreached_leader.address)
     if _lacks_tunnels(view):
         return Remark(f"this machine does not reach a majority of the voters. {view.tunnels_needed}")
+    if view.leader is None and _cannot_ask_enough(view):
+        return Remark(f"no leader was found, because too few voters can be asked: {for_a_majority(view)}")
     if view.leader is None:
         return Remark(nobody_leads(view, leaderless))
     if not view.leader_is_confirmed:
@@ -199,14 +217,6 @@ def _leadership_problem(view: View, leaderless: float) -> Remark | None:
     if view.leader.role != VOTER:
         return about(view.leader, f"leads, though it is a {view.leader.role_name}: transfer the leadership")
     return None
-
-
-def _hint(view: View) -> str:
-    if not any(node.is_online for node in view.nodes):
-        return view.how_to_connect if view.about_silence else ""
-    if view.authority is None:
-        return view.absent(view.nodes).beside_empty_nodes([node.address for node in view.nodes if node.is_online])
-    return view.about_silence if view.majority_answers and view.unreached_leader is None else ""
 
 
 def _node_problem(node: Node, view: View, max_latency: float | None, has_own_cluster: bool) -> str:
@@ -222,7 +232,12 @@ def _node_problem(node: Node, view: View, max_latency: float | None, has_own_clu
         return f"does not answer: {node.error}. Remove it, then add the node that runs there"
     if node.error is not None:
         is_only_a_given_address = node.role is None and view.authority is not None
-        return "" if is_only_a_given_address else f"does not answer: {node.error}"
+        return "" if is_only_a_given_address else f"{_absence(node, view)}: {node.error}"
+    if node.awaits_data:
+        return (
+            "is a stand-by, but has not received the cluster's data yet. A new one needs some time for that. If it "
+            f"stays so, {run_health_on([node.address])}, and read the node's log"
+        )
     if node in view.cut_off and (view.leader or view.unreached_leader):
         return "" if has_own_cluster else f"answers, but {node.said}, so its vote does not count"
     if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
@@ -230,8 +245,18 @@ def _node_problem(node: Node, view: View, max_latency: float | None, has_own_clu
     return ""
 
 
+def _absence(node: Node, view: View) -> str:
+    absent = view.absent([node])
+    if absent.rejecting:
+        return "is running, but rejects this machine"
+    return "answers, but cannot be asked" if absent.unusable else "does not answer"
+
+
 def _how_to_restart(node: Node, view: View) -> str:
     steps = []
+    standing = answering(view)
+    if node.role == VOTER and standing.tolerates == 0 and standing.online < standing.voters:
+        steps.append("There is no quorum while it is down, so first bring the other voters back if you can.")
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
@@ -269,8 +294,9 @@ def for_a_majority(view: View) -> str:
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
     remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
     spares = [node.address for node in view.nodes if node.role == SPARE]
-    if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
-        return view.absent(view.voters).how_to_get_back(remaining, spares)
+    absent = view.absent(view.voters)
+    if absent.unusable or sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
+        return absent.how_to_get_back(remaining, spares)
     from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     return f"form a new cluster, because too many voters have lost their data: {how_to_recover(remaining, spares)}"

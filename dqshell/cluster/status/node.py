@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ...driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
+from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
 from ...driver.routing.absent import Absent
@@ -111,6 +111,11 @@ class Node:
     @property
     def is_online(self) -> bool:
         return self.error is None
+
+    @property
+    def awaits_data(self) -> bool:
+        """Whether it is a stand-by without any data. Unlike a voter, it gets its role before it has caught up."""
+        return self.is_online and self.role == STANDBY and not self.members
 
     @property
     def said(self) -> str:
@@ -219,15 +224,17 @@ class View:
 
     @property
     def about_silence(self) -> str:
-        """The advice for members that may be busy or frozen; "" if there is none."""
-        return self.absent(self._listed).about_silence()
+        """The advice for members that may be busy or frozen, or that reject us; "" if there is none."""
+        return self.absent(self._listed).about_those_not_down()
 
     @property
     def how_to_connect(self) -> str:
         """The advice if no node answers, so that the way to them may be wrong; "" if there is none."""
+        absent = self.absent(self._listed)
         for node in self.nodes:
             if isinstance(node.error, Unavailable) and node.error.advice:
-                return f"{node.error.advice} {otherwise(self.about_silence)}".rstrip()
+                rest = absent.about_those_not_down() if absent.rejecting else absent.about_silence()
+                return f"{node.error.advice} {otherwise(rest)}".rstrip()
         return self.about_silence
 
     def followers(self, leader: Node) -> int:
@@ -251,13 +258,14 @@ class View:
         """Why no node has a list of members."""
         if strangers := [node.address for node in self.nodes if node.is_stranger]:
             return f"no member answers; another cluster has taken over {listed(strangers)}"
-        is_any_online = any(node.is_online for node in self.nodes)
-        return "no node that answers belongs to a cluster" if is_any_online else "no node answers"
+        if any(node.is_online for node in self.nodes):
+            return "no node that answers belongs to a cluster"
+        return "no node can be asked" if self.absent(self.nodes).unusable else "no node answers"
 
     def members(self) -> list[Member]:
         """The members, as plans need them."""
         cut_off = self.cut_off
-        silent = self.absent(self.nodes).silent
+        absent = self.absent(self.nodes)
         return [
             Member(
                 node.id,
@@ -271,7 +279,8 @@ class View:
                 drained=node.is_drained,
                 replaced=node.is_replaced,
                 cut_off=node in cut_off,
-                silent=node.address in silent,
+                silent=node.address in absent.silent,
+                unusable=node.address in absent.unusable,
                 needs_restart=bool(node.restart_reason),
             )
             for node in self.nodes
@@ -395,8 +404,8 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
     if node is leader:
         return ""
     if not node.members:
-        # Leaders do not update spares, so a newly added one has no data, either.
-        return "" if member.role == SPARE else BLANK
+        # Leaders do not update spares, and a new stand-by gets its data only after its role.
+        return "" if member.role in (SPARE, STANDBY) else BLANK
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"

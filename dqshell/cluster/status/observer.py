@@ -86,11 +86,12 @@ class Observer:
         return view
 
     def settled(self, view: View) -> View:
-        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""
+        """This view, or a later one. Gives a voter or a new stand-by a moment to hear of the leader, once."""
         deadlines = self._target.cut_off
         while view.leader is not None:
             # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
-            now = {node.address: deadlines.get(node.address, Deadline(_HEARD)) for node in view.cut_off}
+            late = [*view.cut_off, *(node for node in view.nodes if node.awaits_data)]
+            now = {node.address: deadlines.get(node.address, Deadline(_HEARD)) for node in late}
             deadlines.clear()
             deadlines.update(now)
             if all(deadline.has_passed for deadline in now.values()):

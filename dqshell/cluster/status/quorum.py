@@ -32,6 +32,7 @@ class Member:
     replaced       it is not online, and another node runs at its address
     cut_off        it is not online, although it answers: a voter that names no leader, or another one
     silent         it does not answer, but may be running: busy or frozen
+    unusable       it answers, but cannot be asked: it rejects our certificate, for example
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
     preference     its place among the preferred leaders, from 0
@@ -54,6 +55,7 @@ class Member:
     replaced: bool = False
     cut_off: bool = False
     silent: bool = False
+    unusable: bool = False
     needs_restart: bool = False
     avoided: str = ""
     preference: int = NOT_PREFERRED
@@ -69,11 +71,15 @@ class Member:
         """A sentence that says why it is not online."""
         if self.cut_off:
             return f"{self.address} answers, but does not follow the leader"
+        if self.unusable:
+            return f"{self.address} answers, but cannot be asked"
         return f"{self.address} does not answer"
 
     @property
     def how_to_get_back(self) -> str:
         """The advice for a member that does not answer."""
+        if self.unusable:
+            return "Check the certificates and the transport with which this machine reaches it."
         if self.silent:
             return "It may be busy or frozen. Wait until it is back, or restart it."
         return "Wait until it is back, or start it."

@@ -11,6 +11,7 @@ import click
 
 from ...applications import PLAIN
 from ...driver import ServerInfo
+from ...driver.routing.absent import run_health_on
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
@@ -40,6 +41,7 @@ from ..framework.options import (
 from ..framework.parsing import DIRECTORY, Command, Kind
 from ..framework.result import Result, Row
 from .inspection import member_fields
+from .outdated_servers import outdated_servers
 from .ways_to_members import ways_to_members
 
 
@@ -70,8 +72,9 @@ def recover(
     directory of an application on this machine. Name all directories that you still have, so that the newest data is
     used.
 
-    Run it once, on one machine. It first asks the members, and refuses if they have a leader. For a drill beside a
-    running cluster, recover a copy, and give it another address with --move.
+    Run it once, on one machine. It first asks the members, and refuses if they have a leader, or if one of them runs
+    and rejects this machine. For a drill beside a running cluster, recover a copy, and give it another address with
+    --move.
 
     Only one directory is replaced, in a single step, and its old content is kept beside it. The command then prints the
     next steps; the other nodes only need to be started. With --move, a node keeps its data under a new address.
@@ -160,6 +163,11 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool, force: bool) -> No
         else:
             console.notice(line)
     dangers = recovery.dangers
+    if dry_run and not force:
+        later = recovery.dangers_of_a_real_run
+        dangers = [danger for danger in dangers if danger not in later]
+        if later:
+            console.caveat(f"a real run would be refused: {joined(*later)}")
     if dangers and not force:
         raise Refused(f"not done: {joined(*dangers)}", advice=_remedy(recovery))
     for danger in dangers:
@@ -223,6 +231,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
         recovery.answers = _ask_all(call, recovery)
     if not force and (dangers := recovery.dangers):
         raise Refused(f"not done: a node was started in the meantime: {dangers[0]}", advice=_remedy(recovery))
+    recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
     console.progress("writing and verifying the new directory")
     before = carry_out(recovery)
     if not recovery.is_drill:
@@ -344,6 +353,8 @@ def _remedy(recovery: Recovery) -> str:
             "has moved. To practise, recover a copy, and give it an unused address with --move. To recover anyway, "
             "first stop the nodes on all machines."
         )
+    if recovery.objection and not recovery.splits_the_cluster:
+        return _how_to_find_out(recovery.answers)
     if recovery.running and recovery.is_drill:
         return f"If {recovery.target.shown} is a copy that no node uses, add --force."
     if recovery.running:
@@ -357,6 +368,18 @@ def _remedy(recovery: Recovery) -> str:
         inspect = shell_command("dqshell", "inspect", recovery.source.shown)
         return f"--force goes on without these files. To see how to put them back, run: {inspect}"
     return "--force does it anyway."
+
+
+def _how_to_find_out(answers: Answers) -> str:
+    """The advice if members are running that cannot be asked."""
+    cause = "If the nodes need certificates, name the cluster with -C."
+    if answers.rejecting:
+        cause = "Check whether this member was removed, as by a recovery, or its certificate is no longer trusted."
+    return (
+        f"A recovery could split the cluster in two. {cause} To see whether the cluster works, "
+        f"{run_health_on(answers.unusable)}. If it needs this recovery, first stop the nodes on all machines. --force "
+        "does it anyway."
+    )
 
 
 def _check_application(homes: Sequence[Home], cluster: str | None, force: bool) -> None:

@@ -180,8 +180,7 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: H
     with explained("ask", "the other members"):
         ways = ways_to_members(home.path, application, cluster, console.environment.variables)
         answers = ask_members(members, ways)
-    if answers.sign_of_life:
-        problem = f"the cluster is still running: {answers.sign_of_life}"
+    if problem := answers.objection(members):
         is_copy = not any(is_of_this_machine(member.address) for member in members)
         if not (is_copy or unsafe):
             raise Refused(

@@ -1,10 +1,12 @@
-"""Tell a node that is down from one that is busy or frozen, and say what brings each back.
+"""Tell a node that is down from one that is busy, frozen or rejects us, and say what brings each back.
 
 A machine accepts connections for its node even while that does nothing else. Such a node has its data and its vote, so
-it must be neither started nor left out by `recover`.
+it must be neither started nor left out by `recover`. The same holds for a node that answers, but not as we need it.
 
     what happened                                the node is
     the connection was refused, or closed        down
+    403, or an alert about our certificate       running, and rejects us
+    any other answer that we cannot use          not known to be down
     it was accepted, and nothing came            busy or frozen
     the same through a tunnel, or during TLS     that, or out of reach: a tunnel accepts every connection, and TLS needs
                                                  large packets
@@ -16,9 +18,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable
-from ...wording import plural
-from ..transport.dial import NotAccepted
+from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
+from ...system.shell_command import GIVEN, remote_command
+from ...wire.framing import PeerSpeaksTls
+from ...wording import listed, plural
+from ..transport.dial import Answered, NotAccepted, OtherProgram, Rejected
 from ..transport.via import Via
 
 
@@ -26,11 +30,33 @@ class NotAwaited(NodeUnreachable):
     """We have stopped waiting for a node, because the answers of the others were enough."""
 
 
+def answer_in(error: Error | None) -> Answered | None:
+    """The kind of answer that has led to this error; None if nothing has answered."""
+    cause = None if error is None else error.__cause__
+    if isinstance(cause, Answered):
+        return cause
+    if isinstance(cause, PeerSpeaksTls):
+        return Answered()
+    if isinstance(cause, RemoteProtocolError):
+        return OtherProgram()
+    if error is not None and error.code is not None:  # a failure response of dqlite
+        return Answered()
+    return None
+
+
+def run_health_on(addresses: Sequence[str]) -> str:
+    """The advice to look at these nodes from their own machines, without a capital and a full stop."""
+    name = GIVEN.values.get("cluster")
+    command = remote_command("dqshell", "health", *(["-C", name] if name else []))
+    return f"run `{command}` on the {plural(len(addresses), 'machine', 'machines')} of {listed(addresses)}"
+
+
 class Absent:
     """The nodes that do not answer. `errors` has the reason for each address, or None if it is still being asked.
 
-    Each is either `down` or `silent`. Of the silent ones, `accepting` are known to have accepted the connection, and
-    for the `busy` ones, the network cannot be the cause.
+    Each is `down`, `silent` or `unusable`. Of the silent ones, `accepting` are known to have accepted the connection,
+    and for the `busy` ones, the network cannot be the cause. The unusable ones answer, but cannot be asked anything;
+    some of them are `rejecting` our certificate.
     """
 
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
@@ -39,10 +65,16 @@ class Absent:
         self.silent: list[str] = []
         self.accepting: list[str] = []
         self.busy: list[str] = []
+        self.unusable: list[str] = []
+        self.rejecting: list[str] = []
         self._unreached: list[str] = []  # those of `down` whose machine has not said so
         for address, error in errors.items():
             cause = None if error is None else error.__cause__
-            if isinstance(cause, (NotAccepted, ConnectionDropped)):
+            if answer := answer_in(error):
+                self.unusable.append(address)
+                if isinstance(answer, Rejected):
+                    self.rejecting.append(address)
+            elif isinstance(cause, (NotAccepted, ConnectionDropped)):
                 self.down.append(address)
                 self._unreached.append(address)
             elif error is None or isinstance(error, NotAwaited):
@@ -63,35 +95,68 @@ class Absent:
         if self.busy == self.silent:
             verbs = plural(count, "accepts connections, but is", "accept connections, but are")
             state = f"{names} {verbs} busy or frozen."
+            condition = "If you cannot wait"
         else:
             state = f"{names} may be busy, frozen or out of reach.{self._about_tunnels(self.silent)}"
+            # A node that only this machine cannot reach may be needed for the quorum.
+            condition = "If a node does not answer on its own machine either, and you cannot wait"
         return (
-            f"{state} A busy node answers again when its query ends; do not repeat that query. If you cannot wait, "
+            f"{state} A busy node answers again when its query ends; do not repeat that query. {condition}, "
             f"restart {plural(count, 'the node', 'these nodes')}, with kill -9 if necessary."
         )
+
+    def about_answers(self) -> str:
+        """What the unusable nodes are, and where to look, in whole sentences; "" if there is none."""
+        sentences = []
+        if rejecting := self.rejecting:
+            verbs = plural(len(rejecting), "is running, but rejects", "are running, but reject")
+            sentences.append(
+                f"{listed(rejecting)} {verbs} this machine, and the cluster may work without it. If this machine is a "
+                "member, check whether it was removed, as by a recovery, or its certificate is no longer trusted."
+            )
+        if others := [address for address in self.unusable if address not in self.rejecting]:
+            sentences.append(
+                f"Something answers at {listed(others)}, but cannot be asked. That may be a running node that needs "
+                "other certificates or another transport, or it may be another program."
+            )
+        if sentences:
+            sentences.append(f"To see the cluster from there, {run_health_on(self.unusable)}.")
+        return " ".join(sentences)
+
+    def about_those_not_down(self) -> str:
+        """The advice for the unusable and the silent nodes, in whole sentences; "" if there is none."""
+        return f"{self.about_answers()} {self.about_silence()}".strip()
 
     def how_to_get_back(self, remaining: Sequence[str] | None = None, spares: Sequence[str] = ()) -> str:
         """The advice for all of them, without a capital and a full stop. With the `remaining` members, which answer,
         it includes the last resort. `spares`: which members are spares."""
+        if self.rejecting:
+            # If this member was left out by a recovery, those that are down may be, too, and would form a majority.
+            return f"change nothing yet. {self.about_those_not_down()}".removesuffix(".")
         steps = []
         if self.down:
             steps.append(f"start {' and '.join(self.down)}.{self._about_tunnels(self.down)}")
+        elif self.unusable:
+            steps.append("change nothing yet.")
         else:
             steps.append(f"wait for the silent {plural(len(self.silent), 'voter', 'voters')}.")
-        if self.silent:
-            steps.append(self.about_silence())
+        not_down = self.about_those_not_down()
+        if not_down:
+            steps.append(not_down)
         if self._unreached:
             steps.append(
                 f"If {' or '.join(self._unreached)} is running already, it is cut off, or has long been busy or "
-                "frozen: check the network, or restart it."
+                "frozen: check the network, and restart it only if it does not answer on its own machine either."
             )
-        if remaining is not None and not self.silent:
+        if remaining is not None and not not_down:
             steps.append(_if_lost(self.down, remaining, spares))
         return " ".join(steps).removesuffix(".")
 
     def beside_empty_nodes(self, empty: Sequence[str]) -> str:
         """The advice if only these nodes answer, which know no members, in whole sentences."""
-        cure = self.how_to_get_back() if self.down or self.silent else "start its voters, and name them as servers"
+        cure = "start its voters, and name them as servers"
+        if self.down or self.silent or self.unusable:
+            cure = self.how_to_get_back()
         return (
             f"{' and '.join(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and "
             f"cannot take over. To reach the cluster, {cure}. If all voters are lost for good, you need a backup or "

@@ -87,12 +87,13 @@ class FailedSearch:
         return Absent({address: verdict.error if verdict else None for address, verdict in verdicts.items()}, self._via)
 
     def _advice_for_connecting(self) -> str:
-        silence = self._absent(self._verdicts).about_silence()
+        absent = self._absent(self._verdicts)
+        silence = absent.about_silence()
         for verdict in self._verdicts.values():
             if verdict and isinstance(verdict.error, Unavailable) and verdict.error.advice:
                 return f"{verdict.error.advice} {otherwise(silence)}".rstrip()
-        if silence or not self._voters:
-            return silence
+        if silence or absent.unusable or not self._voters:
+            return absent.about_those_not_down()
         return "Check that the nodes are running, and that this machine can reach them."
 
     def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
@@ -171,20 +172,35 @@ def nobody_elected(
     # If a list names further voters, then `voters` may be out of date, and those may only be down.
     named = {member.address for members in lists.values() for member in members if member.role == VOTER}
     if 2 * (len(up) - len(unaware)) > len(voters) or not named.issubset(voters):
-        return (
-            "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "
-            "write to their disks. Then restart them one by one."
-        )
+        return _how_to_find_the_cause(voters, up, absent)
     cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
     if 2 * len(unaware) < len(voters):
-        if absent is not None and absent.silent:
+        if absent is not None and (absent.silent or absent.unusable):
             return f"{cause} {_as_sentence(absent.how_to_get_back())}"
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
+    if absent is not None and absent.unusable:
+        return f"{cause} {absent.about_answers()}"
     from .last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     members = {member.address: member.role for address in up for member in lists[address]}
     spares = [address for address, role in members.items() if role == SPARE and address not in voters]
     return f"{cause} A restart does not help. {_as_sentence(how_to_recover(members, spares))}"
+
+
+def _how_to_find_the_cause(voters: Sequence[str], up: Sequence[str], absent: Absent | None) -> str:
+    """The advice if nothing shows why the voters that are `up` elect nobody. A restart is advised only if the others
+    would still be a majority, because a node may not start again without one."""
+    from .absent import run_health_on  # most searches succeed
+
+    advice = (
+        f"This is longer than an election takes, and their answers show no cause. First {run_health_on(up)}. Then "
+        "check in the nodes' logs whether they can reach each other and write to their disks."
+    )
+    if 2 * (len(up) - 1) > len(voters):
+        return f"{advice} If that shows no fault, restart them one by one."
+    if absent is not None and (absent.down or absent.silent or absent.unusable):
+        return f"{advice} As for the other voters, {absent.how_to_get_back()}."
+    return advice
 
 
 def otherwise(silence: str) -> str:
@@ -198,6 +214,10 @@ def _as_sentence(advice: str) -> str:
 
 def out_of_reach(leader: str, naming: int, voters: int, absent: Absent) -> str:
     """Say that so many voters name a leader that does not answer us."""
+    if leader in absent.rejecting:
+        return f"{leader} leads according to {naming} of {voters} voters, but rejects this machine"
+    if leader in absent.unusable:
+        return f"{leader} leads according to {naming} of {voters} voters, but cannot be asked"
     if leader in absent.busy:
         return f"{leader} leads according to {naming} of {voters} voters, but does not answer"
     return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
@@ -210,6 +230,8 @@ def only_unlisted(address: str, leader: str) -> str:
 
 def how_to_reach(leader: str, absent: Absent) -> str:
     """Advice for a leader that does not answer us."""
+    if leader in absent.unusable:
+        return absent.about_answers()
     if leader in absent.accepting:
         return absent.about_silence()
     doubt = " It may also be busy or frozen." if leader in absent.silent else ""

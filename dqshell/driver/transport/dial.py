@@ -36,6 +36,18 @@ class NotConnected(OSError):
     """The cause of an error if connecting has failed in another way. `errno` is set if the system has told why."""
 
 
+class Answered(OSError):
+    """The cause of an error if the peer has answered, but does not let us speak dqlite. It may be a running node."""
+
+
+class Rejected(Answered):
+    """The same if the peer, whose certificate we trust, does not accept ours."""
+
+
+class OtherProgram(Answered):
+    """The same if no node answers like that, whatever its transport is."""
+
+
 @dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text
 class Tls:
     """The client's certificate (`cert` and `key`), and which servers to trust (`ca` or `pin`). All are optional.
@@ -63,6 +75,12 @@ class Tls:
     def __bool__(self) -> bool:
         """Whether any setting needs TLS."""
         return any((self.cert, self.key, self.ca, self.pin, self.server_name, self.insecure))
+
+
+def caused_by(cause: BaseException, error: NodeUnreachable) -> NodeUnreachable:
+    """The error, with this cause."""
+    error.__cause__ = cause
+    return error
 
 
 def is_same_endpoint(first: str, second: str) -> bool:

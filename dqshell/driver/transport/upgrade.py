@@ -14,6 +14,7 @@ from time import monotonic
 from ...errors import NoAnswer, NodeUnreachable, reason_of
 from ...system.log import Logger
 from .certificate import visible
+from .dial import Answered, OtherProgram, Rejected, caused_by
 from .stream import Stream
 
 _log = Logger(__name__)
@@ -103,15 +104,18 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
     elif said := _gist(body, is_web_page).removeprefix(f"{status} "):
         problem += f": {visible(said, 200)}"
 
+    cause = Answered()
     if "Invalid request address" in body:
         advice = "It knows itself by another address: name that one with --via, or set http_host to it."
     elif is_web_page:
         advice = "A proxy or another web server seems to answer instead."
-    elif status == 403 and checked_host:
-        advice = _BY_OWN_ADDRESS.format(host=checked_host)
+        cause = OtherProgram()
+    elif status == 403:
+        advice = _BY_OWN_ADDRESS.format(host=checked_host) if checked_host else _ADVICE[status]
+        cause = Rejected()
     else:
         advice = _ADVICE.get(status, "")
-    return NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice)
+    return caused_by(cause, NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice))
 
 
 def _gist(body: str, is_web_page: bool) -> str:
@@ -143,7 +147,8 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
         head = _read_head(stream, address, deadline)
         status = re.match(rb"HTTP/1\.[01] (\d{3}) ?([^\r\n]*)", head)
         if status is None:
-            raise NodeUnreachable(f"HTTP: not an answer of HTTP's: {head[:40].decode('latin-1')!a}", node=address)
+            problem = f"HTTP: not an answer of HTTP's: {head[:40].decode('latin-1')!a}"
+            raise NodeUnreachable(problem, node=address) from Answered()
         if status[1] == b"101" and re.search(rb"^upgrade: *dqlite *\r?$", head, re.IGNORECASE | re.MULTILINE):
             return None
         body = _read_body(stream, _body_length(head, int(status[1])), deadline)

@@ -28,6 +28,7 @@ def unfinished_maintenance(members: Members) -> Iterator[str]:
             in_turn = state.turn.address  # `undrain` would give the run up
         if (in_turn or state.restarted) and not is_running(members):
             yield _how_to_continue(state)
+    yield from drain_records.about_the_absent(members, but=in_turn)
     for member in drain_records.marked(members):
         if member.drained and member.online and member.weight != DRAINED_WEIGHT and member.address != in_turn:
             yield (

@@ -1,0 +1,73 @@
+"""Say what to do about the members that do not take part, as far as the problems of `health` do not say it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...driver.routing.absent import run_health_on
+from ...system.shell_command import shell_command
+from .agreement import leaders
+from .node import Node, View
+
+
+def hint_for(view: View) -> str:
+    """The advice in whole sentences; "" if there is none."""
+    return " ".join(filter(None, _hints(view)))
+
+
+def _hints(view: View) -> Iterator[str]:
+    if not any(node.is_online for node in view.nodes):
+        if view.about_silence:
+            yield view.how_to_connect
+    elif view.authority is None:
+        yield view.absent(view.nodes).beside_empty_nodes([node.address for node in view.nodes if node.is_online])
+    elif view.leader_is_confirmed:
+        yield view.about_silence
+        yield from _about_several_clusters(view)
+        yield from _about_the_gone(view)
+    if view.absent(view.nodes).rejecting and not view.leader_is_confirmed:
+        yield _if_this_member_was_removed(view)
+
+
+def _about_several_clusters(view: View) -> Iterator[str]:
+    others = [node.address for node in leaders(view) if node.is_replaced]
+    if others:
+        yield (
+            "Neither cluster gets the writes of the other, so stop the programs that write. To see how to keep one "
+            f"cluster, {run_health_on(others)}, with --directory unless -C names an application."
+        )
+
+
+def _about_the_gone(view: View) -> Iterator[str]:
+    """Nothing tells whether a member comes back. But one whose node answers anything, or is busy, is not gone."""
+    members = [node for node in view.nodes if node.role is not None]
+    absent = view.absent(members)
+    gone = {*absent.down, *absent.silent}.difference(absent.accepting)
+    if absent.down:
+        yield f"To see why a node is down, {run_health_on(absent.down)}."
+    for node in members:
+        if node.address in gone:
+            yield f"If {node.address} is gone for good, {_how_to_remove(node, view)}."
+
+
+def _how_to_remove(node: Node, view: View) -> str:
+    application = view.application
+    if application is not None:
+        command = application.remove_command(view.names().get(node.address, ""), node.address, is_lost=True)
+        if command:
+            return application.how_to_run(f"`{command}`", "one of the other members")
+        if application.manages:
+            return f"remove it with the commands of {application.title}"
+    return f"run `{shell_command('dqshell', 'remove', node.address)}` on this machine, and add a new node"
+
+
+def _if_this_member_was_removed(view: View) -> str:
+    application = view.application
+    if application is None or not application.home:  # otherwise, this machine is known to be a member
+        return ""
+    stop = application.service(application.home).stop
+    how_to_stop = f", with `{stop}`" if stop else ""
+    return (
+        f"If the cluster there no longer lists this member, stop it on this machine{how_to_stop}. Do not start it with "
+        "this data again; let it join as a new member."
+    )
