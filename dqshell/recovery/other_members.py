@@ -25,6 +25,7 @@ from ..driver import VOTER, Network
 from ..driver.routing.absent import answer_in
 from ..driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
 from ..errors import ConfigurationError
+from ..wire.framing import PeerSpeaksTls
 from ..wording import listed, plural
 
 
@@ -134,7 +135,9 @@ def _knowledge(node: Node) -> int:
     answer = answer_in(node.error)
     if isinstance(answer, Rejected):
         return 2
-    return int(answer is not None)
+    if answer is None or (node.error is not None and isinstance(node.error.__cause__, PeerSpeaksTls)):
+        return 0  # a way with TLS tells what is behind it
+    return 1
 
 
 def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:

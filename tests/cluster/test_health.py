@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import errno
+
 import pytest
 
+from dqshell.applications import by_name
 from dqshell.cluster.status.health import Health
-from dqshell.cluster.status.node import View
+from dqshell.cluster.status.node import View, mistaken
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.routing.absent import NotAwaited
 from dqshell.driver.routing.no_leader import nobody_elected
+from dqshell.driver.transport.dial import NotAccepted, NotConnected, caused_by
+from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
 
 from .views import Cluster, voters
@@ -222,3 +228,52 @@ def test_a_marked_node_is_to_be_restarted_and_only_a_lost_commit_casts_doubt_on_
     assert ("dqshell transfer" in problem) == (number == 1)
     assert ("dqshell compare" in problem) == (mark is RestartMark.LOST_COMMIT)
     assert ("integrity_check" in problem) == (number == 1 and mark is RestartMark.LOST_COMMIT)
+
+
+@pytest.mark.parametrize("count", [2, 3])
+def test_without_a_known_cause_a_restart_is_advised_only_if_a_majority_remains(count: int) -> None:
+    cluster = voters(3)
+    for node in cluster.nodes:
+        node.named_leader, node.is_leader = "", False
+    if count == 2:
+        cluster.kill(3)
+    problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
+    assert problem == Facts("no cause", "`dqshell health` on the machines of n1.invalid:1")
+    assert ("restart" in problem, "start n3.invalid:1" in problem) == (count == 3, count == 2)
+
+
+def test_the_restart_of_a_marked_voter_waits_for_one_that_is_down() -> None:
+    cluster = voters(3)
+    cluster.nodes[1].restart_mark = RestartMark.CUT_RESULT
+    cluster.kill(3)
+    assert judge(cluster).problems[-1] == Facts("must be restarted", "first bring the other voters back")
+
+
+def test_a_new_stand_by_is_not_called_another_node() -> None:
+    cluster = Cluster(VOTER, VOTER, VOTER, STANDBY)
+    new = cluster.nodes[3]
+    new.members, new.named_leader = [], ""
+    assert mistaken(new, cluster.members[3], cluster.nodes[0], cluster.nodes) == ""
+    health = judge(cluster)
+    assert (health.problems, health.warnings) == ([Facts("n4.invalid:1", "has not received", "data yet")], [])
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        caused_by(NotAccepted(), NodeUnreachable("cannot connect: timed out")),
+        caused_by(NotConnected(errno.EHOSTUNREACH, ""), NodeUnreachable("cannot connect: no route to host")),
+        NotAwaited("no answer within 2.0 s"),
+    ],
+    ids=str,
+)
+def test_the_removal_of_a_voter_that_may_be_gone_is_named(error: NodeUnreachable) -> None:
+    cluster = voters(3)
+    cluster.kill(3)
+    cluster.nodes[2].error = error
+    assert judge(cluster).hint == Facts("n3.invalid:1 is gone for good", "`dqshell remove n3.invalid:1`")
+    view = cluster.view
+    view.application, view.names = by_name("incus"), lambda: {"n3.invalid:1": "n3"}
+    assert Health(view, {}, None).hint == Facts("other members", "`incus cluster remove --force --yes n3`")
+    cluster.kill(2)
+    assert "remove" not in judge(cluster).hint  # that needs a majority

@@ -162,7 +162,8 @@ def _numbers(view: View, standing: Standing) -> str:
         unusable = view.absent(view.voters).unusable
         return f"{standing.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
     if view.unreached_leader is not None:
-        return f"{standing.counts}: this machine cannot reach the leader"
+        verb = "ask" if view.absent([view.unreached_leader]).unusable else "reach"
+        return f"{standing.counts}: this machine cannot {verb} the leader"
     if _lacks_tunnels(view):
         return f"{standing.counts}: there is no tunnel to the other nodes"
     if view.leader is None and view.majority_answers:

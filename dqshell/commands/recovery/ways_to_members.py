@@ -33,7 +33,7 @@ def ways_to_members(
                 yield network_of(chosen, credentials(chosen), ())
     yield Network()
     # A node with TLS only closes a plain connection, like a proxy whose node is gone. This shows that it is running.
-    yield Network(dial=dialer("tls", Tls(insecure=True)))
+    yield Network(dial_=dialer("tls", Tls(insecure=True)))
 
 
 def _settings(

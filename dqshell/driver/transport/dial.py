@@ -45,7 +45,7 @@ class Rejected(Answered):
 
 
 class OtherProgram(Answered):
-    """The same if no node answers like that, whatever its transport is."""
+    """The same if no node with the transport that we have used answers like that."""
 
 
 @dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text

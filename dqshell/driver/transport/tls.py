@@ -21,7 +21,7 @@ from ...system import small_files
 from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import Answered, Rejected, Tls, caused_by, connect, split_address
+from .dial import Answered, OtherProgram, Rejected, Tls, caused_by, connect, split_address
 from .stream import Stream
 from .via import Via
 
@@ -335,7 +335,7 @@ class Client:
             return self.refusal(_alert(error), address)
         elif _alert(error) in _NOT_TLS:
             problem = "the server does not speak TLS"
-            cause = Answered()
+            cause = OtherProgram()
         elif _alert(error) in _VERSION_CONFLICTS:
             versions = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
             problem = f"the node and we have no version in common ({_openssl_text(error)})"
