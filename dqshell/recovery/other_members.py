@@ -40,6 +40,7 @@ class Answers:
     listening: dict[str, str] = field(default_factory=dict)  # a program accepts the connection, but does not talk to us
     unusable: list[str] = field(default_factory=list)  # those of `listening` that answer, and may be nodes
     rejecting: list[str] = field(default_factory=list)  # those of `unusable` that do not accept our certificate
+    other_programs: list[str] = field(default_factory=list)  # those of `listening` that answer as no node does
 
     @property
     def answering(self) -> list[str]:
@@ -157,7 +158,9 @@ def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:
         else:
             answers.listening[node.address] = node.error.message
             answer = answer_in(node.error)
-            if answer is not None and not isinstance(answer, OtherProgram):
+            if isinstance(answer, OtherProgram):
+                answers.other_programs.append(node.address)
+            elif answer is not None:
                 answers.unusable.append(node.address)
             if isinstance(answer, Rejected):
                 answers.rejecting.append(node.address)

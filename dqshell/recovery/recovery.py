@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from glob import glob
@@ -171,7 +171,8 @@ class Recovery:
         has_lock = os.path.exists(os.path.join(target.path, LOCK))
         if self.is_drill and (has_lock or isinstance(target.directory.files, PackedFolder)):
             return [reason] if (reason := why_running(target.path, ())) else []
-        return running(self.homes)
+        lost = {member.address for member in self.lost}
+        return running(self.homes, but=lost.intersection(self.answers.other_programs))
 
     @property
     def dangers(self) -> list[str]:
@@ -469,9 +470,11 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
     return obstacles
 
 
-def running(homes: Sequence[Home]) -> list[str]:
-    """Reasons to believe that a node of these directories, or another member on this machine, is running."""
-    addresses = dict.fromkeys(member.address for home in homes for member in home.directory.members)
+def running(homes: Sequence[Home], but: Collection[str] = ()) -> list[str]:
+    """Reasons to believe that a node of these directories, or another member on this machine, is running. `but`: the
+    addresses at which something else is known to listen."""
+    members = [member for home in homes for member in home.directory.members]
+    addresses = dict.fromkeys(member.address for member in members if member.address not in but)
     with explained("read", "/proc"):
         reasons = [why_running(home.path, addresses) for home in homes if home.path]
     return [reason for reason in dict.fromkeys(reasons) if reason]

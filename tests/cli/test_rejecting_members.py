@@ -65,10 +65,10 @@ def recover_beside(ours: Pair, tmp_path: Path) -> Iterator[Callable[..., Finishe
     """Recover the first of three voters. These peers have the addresses of the next ones, and the rest is stopped."""
     with ExitStack() as stack:
 
-        def recover(others: list[Behaviour], *words: str) -> Finished:
+        def recover(others: list[Behaviour], *words: str, host: str = "localhost") -> Finished:
+            # A host with a name counts as another machine.
             servers = [nobody(), *map(listener, others), nobody(), nobody()][:3]
-            addresses = [stack.enter_context(server) for server in servers]
-            addresses[0] = "node.invalid:1"
+            addresses = [stack.enter_context(server).replace("127.0.0.1", host) for server in servers]
             members = tuple(StoredMember(id, address, VOTER) for id, address in enumerate(addresses, 1))
             home = tmp_path / f"data{len(list(tmp_path.iterdir()))}"
             home.mkdir()
@@ -91,6 +91,12 @@ def test_recover_counts_what_may_be_a_node_as_running(recover_beside, peers, kin
         assert (done.code, done.stderr) == (7, Facts("not done", "may still be running", "dqshell health -C prod"))
     else:
         assert (done.code, done.stderr) == (0, Facts("could not be asked")), done
+
+
+@pytest.mark.usefixtures("no_route_out")
+def test_a_web_server_on_this_machine_is_not_taken_for_a_lost_member(recover_beside, peers) -> None:
+    assert recover_beside([peers["web page"]], "--yes", host="127.0.0.1").code == 0
+    assert recover_beside([peers["proxy without a node"]], "--yes", host="127.0.0.1").code == 7
 
 
 @pytest.mark.usefixtures("no_route_out")
