@@ -67,8 +67,9 @@ def recover_beside(ours: Pair, tmp_path: Path) -> Iterator[Callable[..., Finishe
 
         def recover(others: list[Behaviour], *words: str, host: str = "localhost") -> Finished:
             # A host with a name counts as another machine.
-            servers = [nobody(), *map(listener, others), nobody(), nobody()][:3]
-            addresses = [stack.enter_context(server).replace("127.0.0.1", host) for server in servers]
+            addresses = [stack.enter_context(nobody()).replace("127.0.0.1", "localhost") for _ in range(3)]
+            for position, peer in enumerate(others, 1):
+                addresses[position] = stack.enter_context(listener(peer)).replace("127.0.0.1", host)
             members = tuple(StoredMember(id, address, VOTER) for id, address in enumerate(addresses, 1))
             home = tmp_path / f"data{len(list(tmp_path.iterdir()))}"
             home.mkdir()

@@ -13,7 +13,7 @@ from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.absent import NotAwaited
 from dqshell.driver.routing.no_leader import nobody_elected
-from dqshell.driver.transport.dial import NotAccepted, NotConnected, caused_by
+from dqshell.driver.transport.dial import NotAccepted, NotConnected
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
 
@@ -259,15 +259,16 @@ def test_a_new_stand_by_is_not_called_another_node() -> None:
 
 
 @pytest.mark.parametrize(
-    "error",
+    ("error", "cause"),
     [
-        caused_by(NotAccepted(), NodeUnreachable("cannot connect: timed out")),
-        caused_by(NotConnected(errno.EHOSTUNREACH, ""), NodeUnreachable("cannot connect: no route to host")),
-        NotAwaited("no answer within 2.0 s"),
+        (NodeUnreachable("cannot connect: timed out"), NotAccepted()),
+        (NodeUnreachable("cannot connect: no route to host"), NotConnected(errno.EHOSTUNREACH, "")),
+        (NotAwaited("no answer within 2.0 s"), None),
     ],
-    ids=str,
+    ids=["timeout", "no route", "not awaited"],
 )
-def test_the_removal_of_a_voter_that_may_be_gone_is_named(error: NodeUnreachable) -> None:
+def test_the_removal_of_a_voter_that_may_be_gone_is_named(error: NodeUnreachable, cause: OSError | None) -> None:
+    error.__cause__ = cause
     cluster = voters(3)
     cluster.kill(3)
     cluster.nodes[2].error = error

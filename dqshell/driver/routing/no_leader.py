@@ -174,17 +174,26 @@ def nobody_elected(
     if 2 * (len(up) - len(unaware)) > len(voters) or not named.issubset(voters):
         return _how_to_find_the_cause(voters, up, absent)
     cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
-    if 2 * len(unaware) < len(voters):
-        if absent is not None and (absent.silent or absent.unusable):
-            return f"{cause} {_as_sentence(absent.how_to_get_back())}"
-        return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
-    if absent is not None and absent.unusable:
-        return f"{cause} {absent.about_answers()}"
+    if advice := _instead_of_a_recovery(voters, up, unaware, absent):
+        return f"{cause} {advice}"
     from .last_resort import how_to_recover  # seldom needed, and it loads all applications
 
     members = {member.address: member.role for address in up for member in lists[address]}
     spares = [address for address, role in members.items() if role == SPARE and address not in voters]
     return f"{cause} A restart does not help. {_as_sentence(how_to_recover(members, spares))}"
+
+
+def _instead_of_a_recovery(
+    voters: Sequence[str], up: Sequence[str], unaware: Sequence[str], absent: Absent | None
+) -> str:
+    """The advice if voters that are not `up` may make up for the `unaware` ones; "" if they cannot."""
+    if absent is not None and absent.unusable:
+        return absent.about_answers()
+    if 2 * len(unaware) >= len(voters):
+        return ""
+    if absent is not None and absent.silent:
+        return _as_sentence(absent.how_to_get_back())
+    return f"Start {' and '.join(address for address in voters if address not in up)}."
 
 
 def _how_to_find_the_cause(voters: Sequence[str], up: Sequence[str], absent: Absent | None) -> str:

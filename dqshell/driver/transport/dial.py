@@ -77,12 +77,6 @@ class Tls:
         return any((self.cert, self.key, self.ca, self.pin, self.server_name, self.insecure))
 
 
-def caused_by(cause: BaseException, error: NodeUnreachable) -> NodeUnreachable:
-    """The error, with this cause."""
-    error.__cause__ = cause
-    return error
-
-
 def is_same_endpoint(first: str, second: str) -> bool:
     """Whether these are two names for one address, such as localhost:9001 and 127.0.0.1:9001."""
     return bool(_endpoints(first) & _endpoints(second))

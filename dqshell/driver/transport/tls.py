@@ -21,7 +21,7 @@ from ...system import small_files
 from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import Answered, OtherProgram, Rejected, Tls, caused_by, connect, split_address
+from .dial import Answered, OtherProgram, Rejected, Tls, connect, split_address
 from .stream import Stream
 from .via import Via
 
@@ -83,8 +83,8 @@ class TlsStream(Stream):
             received = super().receive_into(buffer, timeout, moment)
         except OSError as error:
             if not self._has_received and _alert(error) in _REFUSALS:
-                refusal = self._client.refusal(_alert(error), self._address, self.peer)
-                raise refusal from refusal.__cause__
+                client = self._client
+                raise client.refusal(_alert(error), self._address, self.peer) from client.cause_of(error)
             raise _as_os_error(error) from error
         self._has_received = self._has_received or received > 0
         return received
@@ -239,8 +239,7 @@ class Client:
         try:
             stream = self._connect(address, deadline)
         except OSError as error:
-            failure = self._handshake_error(error, address, deadline - begun)
-            raise failure from failure.__cause__
+            raise self._handshake_error(error, address, deadline - begun) from self.cause_of(error)
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
             raise NodeUnreachable(
@@ -300,27 +299,37 @@ class Client:
             secured.close()
             raise
 
+    def cause_of(self, error: OSError) -> OSError:
+        """The kind of answer that has ended a handshake, or the error itself if the peer has not answered."""
+        if _alert(error) in _REFUSALS:
+            return Rejected() if self.own else Answered()
+        if _alert(error) in _NOT_TLS:
+            return OtherProgram()
+        is_closed = isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError))
+        return Answered() if isinstance(error, ssl.SSLError) and not is_closed else error
+
     def refusal(self, alert: str, address: str, peer: Certificate | None = None) -> NodeUnreachable:
         """The error for an alert by which the node rejected our certificate."""
         if self.own is None:
-            problem = "TLS: the node requires a certificate, and none was given"
-            return caused_by(Answered(), NodeUnreachable(problem, node=address, advice="Name yours: --cert and --key."))
+            return NodeUnreachable(
+                "TLS: the node requires a certificate, and none was given",
+                node=address,
+                advice="Name yours: --cert and --key.",
+            )
         hints = [f"Ours is {self.ours}."]
         if peer and peer.sha256 != self.own.sha256:
             hints.append(f"The node's own is {peer}.")
         if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
             hints.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
-        error = NodeUnreachable(
+        return NodeUnreachable(
             f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
             node=address,
             advice=_join_hint(*hints, "The nodes of a cluster accept the pair that they share."),
         )
-        return caused_by(Rejected(), error)
 
     def _handshake_error(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
         """The error for a handshake that has failed, or has not ended within `seconds`."""
         advice: str | None = _NO_TLS
-        cause = error
         if isinstance(error, TimeoutError):
             causes = "the node is frozen, or the network loses large packets"
             if seconds > 0.4:  # a little of the user's limit had passed before we began
@@ -335,19 +344,16 @@ class Client:
             return self.refusal(_alert(error), address)
         elif _alert(error) in _NOT_TLS:
             problem = "the server does not speak TLS"
-            cause = OtherProgram()
         elif _alert(error) in _VERSION_CONFLICTS:
             versions = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
             problem = f"the node and we have no version in common ({_openssl_text(error)})"
             advice = f"We speak {versions}."
-            cause = Answered()
         elif isinstance(error, ssl.SSLError):
             problem = f"the handshake failed: {_openssl_text(error)}"
-            cause = Answered()
             advice = None
         else:
             problem = reason_of(error)
-        return caused_by(cause, NodeUnreachable(f"TLS: {problem}", node=address, advice=advice))
+        return NodeUnreachable(f"TLS: {problem}", node=address, advice=advice)
 
     def _untrusted_error(
         self, error: ssl.SSLCertVerificationError, name: str | None, address: str, deadline: float

@@ -14,7 +14,7 @@ from time import monotonic
 from ...errors import NoAnswer, NodeUnreachable, reason_of
 from ...system.log import Logger
 from .certificate import visible
-from .dial import Answered, OtherProgram, Rejected, caused_by
+from .dial import Answered, OtherProgram, Rejected
 from .stream import Stream
 
 _log = Logger(__name__)
@@ -25,6 +25,7 @@ _REQUEST = (
     "Upgrade: dqlite\r\nX-Dqlite-Version: 1\r\n\r\n"
 )
 _UNKNOWN_PATH = 404
+_WRONG_HOST = "Invalid request address"  # in the body of a refusal
 _LONGEST_HEADER = 1 << 14
 _LONGEST_BODY = 1 << 12
 
@@ -81,7 +82,9 @@ class Upgrade:
                 return stream
             stream.close()
             if not paths or refusal[0] != _UNKNOWN_PATH:
-                raise _refusal(*refusal, address, checked_host=host if self._checks_host else "")
+                status, reason, body = refusal
+                checked_host = host if self._checks_host else ""
+                raise _refusal(status, reason, body, address, checked_host) from _kind_of_answer(status, body)
 
     def _host(self, address: str, stream: Stream) -> str:
         """The Host header. A server that checks it knows no names, so it gets the address that a name has led to."""
@@ -97,25 +100,34 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
 
     `checked_host`: the Host header that was sent, if this kind of server checks it.
     """
-    is_web_page = re.search("<html", body, re.IGNORECASE) is not None
+    is_web_page = _is_web_page(body)
     problem = f"{status} {visible(reason, 100)}".strip()
     if status == 101:
         problem = "the server switches to another protocol than dqlite"
     elif said := _gist(body, is_web_page).removeprefix(f"{status} "):
         problem += f": {visible(said, 200)}"
 
-    cause = Answered()
-    if "Invalid request address" in body:
+    if _WRONG_HOST in body:
         advice = "It knows itself by another address: name that one with --via, or set http_host to it."
     elif is_web_page:
         advice = "A proxy or another web server seems to answer instead."
-        cause = OtherProgram()
-    elif status == 403:
-        advice = _BY_OWN_ADDRESS.format(host=checked_host) if checked_host else _ADVICE[status]
-        cause = Rejected()
+    elif status == 403 and checked_host:
+        advice = _BY_OWN_ADDRESS.format(host=checked_host)
     else:
         advice = _ADVICE.get(status, "")
-    return caused_by(cause, NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice))
+    return NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice)
+
+
+def _kind_of_answer(status: int, body: str) -> Answered:
+    if _is_web_page(body):
+        return OtherProgram()
+    if status == 403 and _WRONG_HOST not in body:
+        return Rejected()
+    return Answered()
+
+
+def _is_web_page(body: str) -> bool:
+    return re.search("<html", body, re.IGNORECASE) is not None
 
 
 def _gist(body: str, is_web_page: bool) -> str:
