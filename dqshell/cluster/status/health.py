@@ -89,7 +89,7 @@ class Health:
     @property
     def hint(self) -> str:
         """What to do about the nodes that do not take part, unless a problem says that; or ""."""
-        return hint_for(self._view)
+        return hint_for(self._view, self.problems)
 
     def _with_name(self, remark: Remark) -> str:
         name = self._names.get(remark.subject)

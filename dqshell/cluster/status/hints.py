@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from ...driver.routing.absent import run_health_on
 from ...system.shell_command import shell_command
@@ -10,9 +10,10 @@ from .agreement import leaders
 from .node import Node, View
 
 
-def hint_for(view: View) -> str:
-    """The advice in whole sentences; "" if there is none."""
-    return " ".join(filter(None, _hints(view)))
+def hint_for(view: View, problems: Sequence[str]) -> str:
+    """The advice that none of these problems has, in whole sentences; "" if there is none."""
+    hints = [hint for hint in _hints(view) if hint]
+    return " ".join(hint for hint in hints if not any(hint.removesuffix(".") in problem for problem in problems))
 
 
 def _hints(view: View) -> Iterator[str]:
@@ -21,11 +22,12 @@ def _hints(view: View) -> Iterator[str]:
             yield view.how_to_connect
     elif view.authority is None:
         yield view.absent(view.nodes).beside_empty_nodes([node.address for node in view.nodes if node.is_online])
-    elif view.leader_is_confirmed:
+    elif view.majority_answers and view.unreached_leader is None:
         yield view.about_silence
+    if view.leader_is_confirmed:
         yield from _about_several_clusters(view)
         yield from _about_the_gone(view)
-    if view.absent(view.nodes).rejecting and not view.leader_is_confirmed:
+    elif view.absent(view.nodes).rejecting:
         yield _if_this_member_was_removed(view)
 
 
@@ -68,6 +70,6 @@ def _if_this_member_was_removed(view: View) -> str:
     stop = application.service(application.home).stop
     how_to_stop = f", with `{stop}`" if stop else ""
     return (
-        f"If the cluster there no longer lists this member, stop it on this machine{how_to_stop}. Do not start it with "
-        "this data again; let it join as a new member."
+        f"Only if the others no longer list this member, stop it on this machine{how_to_stop}. Then do not start it "
+        "with this data again, but let it join as a new member."
     )

@@ -233,8 +233,8 @@ class View:
         absent = self.absent(self._listed)
         for node in self.nodes:
             if isinstance(node.error, Unavailable) and node.error.advice:
-                rest = absent.about_those_not_down() if absent.rejecting else absent.about_silence()
-                return f"{node.error.advice} {otherwise(rest)}".rstrip()
+                rejection = absent.about_answers() if absent.rejecting else ""
+                return " ".join(filter(None, [rejection, node.error.advice, otherwise(absent.about_silence())]))
         return self.about_silence
 
     def followers(self, leader: Node) -> int:
