@@ -27,8 +27,8 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
     yield from _growing(recovery)
     for place in recovery.outdated_servers:
         yield (
-            f"Add {listed([member.address for member in recovery.kept])} to {place}, which names no remaining node. "
-            "Until then, dqshell does not find the cluster. Do that here, and on every machine with the same setting."
+            f"Add {listed([member.address for member in recovery.kept])} to {place}, because that setting names no "
+            "remaining node. Do that here, and on every machine with the same setting."
         )
 
 

@@ -42,7 +42,7 @@ def two_clusters(inspection: Inspection, application: Application, view: View, s
     return [
         f"there are two clusters: {subject} {how}, but {listed(others)} {plural(len(others), 'is', 'are')} another "
         f"one, with a leader. {_writes(inspection.directory)} They cannot be merged, so keep one. "
-        f"Until then, {_keep_stopped(inspection, application)}. {_how_to_save(inspection, application, view)}",
+        f"Until then, {_keep_stopped(inspection, application)}. {_how_to_save(inspection, application)}",
         _how_to_keep_this_node(inspection, application, others),
         _how_to_keep_the_others(inspection, application, view, others),
     ]
@@ -81,9 +81,10 @@ def _keep_stopped(inspection: Inspection, application: Application) -> str:
     return f"keep this node stopped{how_to_stop}, because the other leader would crash it or overwrite its data"
 
 
-def _how_to_save(inspection: Inspection, application: Application, view: View) -> str:
-    assert view.leader is not None
+def _how_to_save(inspection: Inspection, application: Application) -> str:
     database = application.database or "DATABASE"
+    if len(inspection.databases) == 1:
+        [database] = inspection.databases
     own = shell_command("dqshell", "backup", database, "this-node.db", "--directory", inspection.place.path)
     other = application.dqshell("backup", database, "other-nodes.db")
     return f"To save the data of both, run `{own}` and `{other}` on this machine."

@@ -30,7 +30,7 @@ def type_in(text: str, name: str, *more: str) -> None:
     commands = re.findall(f"`dqshell ({name} .*?)`", text)
     assert commands, text
     for command in commands:
-        done = within(*shlex.split(command.replace("DATABASE", "shop")), *more)
+        done = within(*shlex.split(command), *more)
         assert done.code == 0, done
 
 
