@@ -36,6 +36,18 @@ class NotConnected(OSError):
     """The cause of an error if connecting has failed in another way. `errno` is set if the system has told why."""
 
 
+class Answered(OSError):
+    """The cause of an error if the peer has answered, but does not let us speak dqlite. It may be a running node."""
+
+
+class Rejected(Answered):
+    """The same if the peer, whose certificate we trust, does not accept ours."""
+
+
+class OtherProgram(Answered):
+    """The same if no node with the transport that we have used answers like that."""
+
+
 @dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text
 class Tls:
     """The client's certificate (`cert` and `key`), and which servers to trust (`ca` or `pin`). All are optional.

@@ -21,7 +21,7 @@ from ...system import small_files
 from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import Tls, connect, split_address
+from .dial import Answered, OtherProgram, Rejected, Tls, connect, split_address
 from .stream import Stream
 from .via import Via
 
@@ -83,7 +83,8 @@ class TlsStream(Stream):
             received = super().receive_into(buffer, timeout, moment)
         except OSError as error:
             if not self._has_received and _alert(error) in _REFUSALS:
-                raise self._client.refusal(_alert(error), self._address, self.peer) from error
+                client = self._client
+                raise client.refusal(_alert(error), self._address, self.peer) from client.cause_of(error)
             raise _as_os_error(error) from error
         self._has_received = self._has_received or received > 0
         return received
@@ -238,7 +239,7 @@ class Client:
         try:
             stream = self._connect(address, deadline)
         except OSError as error:
-            raise self._handshake_error(error, address, deadline - begun) from error
+            raise self._handshake_error(error, address, deadline - begun) from self.cause_of(error)
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
             raise NodeUnreachable(
@@ -247,7 +248,7 @@ class Client:
                 advice=_join_hint(
                     f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."
                 ),
-            )
+            ) from Answered()
         return stream
 
     def _connect(self, address: str, deadline: float) -> TlsStream:
@@ -281,7 +282,7 @@ class Client:
                 return stream
             stream.close()
         assert first_failure is not None
-        raise self._untrusted_error(*first_failure, address, deadline)
+        raise self._untrusted_error(*first_failure, address, deadline) from Answered()
 
     def _shake_hands(self, context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> TlsStream:
         reach = connect if self._via is None else self._via.connect
@@ -297,6 +298,15 @@ class Client:
         except BaseException:
             secured.close()
             raise
+
+    def cause_of(self, error: OSError) -> OSError:
+        """The kind of answer that has ended a handshake, or the error itself if the peer has not answered."""
+        if _alert(error) in _REFUSALS:
+            return Rejected() if self.own else Answered()
+        if _alert(error) in _NOT_TLS:
+            return OtherProgram()
+        is_closed = isinstance(error, (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError))
+        return Answered() if isinstance(error, ssl.SSLError) and not is_closed else error
 
     def refusal(self, alert: str, address: str, peer: Certificate | None = None) -> NodeUnreachable:
         """The error for an alert by which the node rejected our certificate."""
