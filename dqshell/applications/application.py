@@ -36,6 +36,7 @@ class Application:
     own_table: str = ""  # a table that the others of its family lack
     keeps: str = ""  # which of its clusters this is, if it has two
     home: str = ""  # its directory on this machine, once `here` has found it
+    is_below_root: bool = False  # `home` is below DQSHELL_ROOT, so it belongs to a container or a mounted disk
 
     # The rest is the same for a whole family.
     database: ClassVar[str] = ""
@@ -102,10 +103,9 @@ class Application:
     def here(self, variables: Mapping[str, str]) -> Application:
         """The application with the `home` that `find` has used. Raises as that does."""
         places = self._places(variables)
-        if len(places) == 1:
-            return replace(self, home=places[0])
-        home, _ = self._find(variables)
-        return replace(self, home=home)
+        home = places[0] if len(places) == 1 else self._find(variables)[0]
+        is_below_root = bool(root(variables)) and not variables.get(self.variable)
+        return replace(self, home=home, is_below_root=is_below_root)
 
     def _find(self, variables: Mapping[str, str]) -> tuple[str, dict[str, Setting]]:
         """The first of its directories in which `look` succeeds, and the settings from there. Raises Absent, Denied."""
@@ -175,7 +175,16 @@ class Application:
         """The members according to the application's files beside a data directory. Raises OSError."""
         return []
 
+    def local_certificates(self, files: Folder) -> list[Listed]:
+        """The members whose certificates those files trust, with a `certificate` or a `fingerprint`. Raises OSError."""
+        return [member for member in self.local_members(files) if member.certificate]
+
     # Its database.
+
+    @property
+    def lists_certificates(self) -> bool:
+        """Whether each member has a certificate of its own, which the HTTPS servers of the others look up."""
+        return self.upgrade is not None
 
     def resemblance(self, tables: Collection[str]) -> int:
         """0 if a database with these tables is not of this family, 2 if it is surely this application's, otherwise
@@ -206,7 +215,10 @@ class Application:
         return ""
 
     def member(self, row: Sequence[Any]) -> Listed:
-        """Read a row of the query from `members_sql`. Raises ValueError, TypeError."""
+        """Read a row of the query from `members_sql`. Raises ValueError, TypeError.
+
+        Look a state up in a table of the known ones, so that any other becomes `Phase.UNKNOWN`.
+        """
         raise NotImplementedError
 
     def models_sql(self, tables: Tables) -> str:

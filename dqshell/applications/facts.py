@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum
 
 from ..data_directory.configuration import StoredMember
 
@@ -37,13 +38,39 @@ class FailureDomain:
     name: str
 
 
+class Phase(Enum):
+    """What the application does with a member. Each value continues a sentence about the member."""
+
+    IN_SERVICE = "is in service"
+    EVACUATING = "is being evacuated"
+    EVACUATED = "is evacuated"
+    RESTORING = "is being restored after an evacuation"
+    LEAVING = "is being removed"
+    UNKNOWN = "has a state that dqshell does not know"
+
+
 @dataclass(frozen=True)
 class MemberState:
     """What an application knows about a member, and dqlite does not. None stands for what its tables do not tell."""
 
-    is_evacuated: bool = False  # its workloads were moved away, usually because its machine is about to go down
+    phase: Phase = Phase.IN_SERVICE
     heartbeat: Heartbeat | None = None
     failure_domain: FailureDomain | None = None
+    stored_phase: object = None  # the value in the table that `phase` stands for
+
+    @property
+    def is_evacuated(self) -> bool:
+        """Whether its workloads are away, or on the move. Usually, its machine is about to go down, or just back."""
+        return self.phase in (Phase.EVACUATING, Phase.EVACUATED, Phase.RESTORING)
+
+    @property
+    def absence(self) -> str:
+        """Why it does not count as in service, as the end of a sentence about it; "" if it does."""
+        if self.phase is Phase.IN_SERVICE:
+            return ""
+        if self.phase is Phase.UNKNOWN and self.stored_phase is not None:
+            return f"{self.phase.value} ({self.stored_phase!r})"
+        return self.phase.value
 
     @property
     def is_offline(self) -> bool:
@@ -62,6 +89,7 @@ class Listed:
     # Numbers that grow with the schema and the API, by column; all members must have the same.
     version: Mapping[str, int] = field(default_factory=dict)
     certificate: str = ""  # its own, as PEM; "" if unknown
+    fingerprint: str = ""  # the SHA-256 of that certificate, if the list has that instead
     roles: frozenset[int] = frozenset()  # the numbers of the roles that the application gave it
     row: int = 0  # its id in the application's table
     silence: float | None = None  # seconds since it last answered a heartbeat, by the leader's clock

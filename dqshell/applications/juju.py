@@ -18,10 +18,12 @@ from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.shell_command import shell_command
 from .application import Application, force_if, has_columns
-from .facts import Listed, Tables
+from .facts import Listed, MemberState, Phase, Tables
 from .member_files import MemberFiles, app_files
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
+_ALIVE, _DYING, _DEAD = 0, 1, 2  # in controller_node.life_id
+_PHASES = {_ALIVE: Phase.IN_SERVICE, _DYING: Phase.LEAVING}
 
 # The names of the certificate and of its key, by file.
 _PAIRS = {
@@ -69,20 +71,29 @@ class Juju(Application):
         return {"servers": listed, "transport": "tls", **_find_key_pair(directory)}
 
     def members_sql(self, tables: Tables) -> str:
-        # The name of this column depends on the release.
-        for address in "dqlite_bind_address", "bind_address":
-            if has_columns(tables, "controller_node", f"controller_id dqlite_node_id {address}"):
-                return f"SELECT controller_id, {address}, dqlite_node_id FROM controller_node ORDER BY controller_id"
-        return ""
+        if not has_columns(tables, "controller_node", "controller_id dqlite_node_id"):
+            return ""
+        # Older releases delete the row of a removed controller. Newer ones keep it as dead, and may have no address.
+        columns = tables["controller_node"]
+        has_life = "life_id" in columns
+        address = next((name for name in ("dqlite_bind_address", "bind_address") if name in columns), "")
+        if not (address or has_life):
+            return ""
+        life = "life_id" if has_life else str(_ALIVE)
+        return (
+            f"SELECT controller_id, {address or 'NULL'}, dqlite_node_id, {life} FROM controller_node "
+            f"WHERE {life} IS NOT {_DEAD} ORDER BY controller_id"
+        )
 
     def member(self, row: Sequence[Any]) -> Listed:
         """Read a row of controller_node. Its address has no port."""
-        controller, host, id = row
+        controller, host, id, life = row
         name = f"{_PREFIX}{controller}"
         address = str(host or "")
+        state = MemberState(_PHASES.get(life, Phase.UNKNOWN), stored_phase=life)
         if not id:
-            return Listed(name, address, is_pending=True)
-        return Listed(name, address, int(id) % 2**64)  # older releases wrote the id with a sign
+            return Listed(name, address, is_pending=life == _ALIVE, state=state)
+        return Listed(name, address, int(id) % 2**64, state=state)  # older releases wrote the id with a sign
 
     def models_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "model", "uuid name"):

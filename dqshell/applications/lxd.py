@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from time import time
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -32,6 +32,7 @@ from .facts import (
     Identities,
     Listed,
     MemberState,
+    Phase,
     Recovered,
     Tables,
     TrustTable,
@@ -45,7 +46,9 @@ if TYPE_CHECKING:
 
 _LOCAL = "local.db"
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
-_PENDING, _EVACUATED = 1, 2  # in nodes.state
+_PENDING = 1  # in nodes.state
+_PHASES = {0: Phase.IN_SERVICE, _PENDING: Phase.IN_SERVICE, 2: Phase.EVACUATED}  # by nodes.state
+_MEMBER_IDENTITY = 3  # in identities.type
 _OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
@@ -54,7 +57,8 @@ _IDENTITIES = Identities(
     table="nodes",
     trust=(
         TrustTable("certificates", "fingerprint", "certificate", member_type=2),
-        TrustTable("identities", "identifier", "metadata", member_type=3, was_run=False),  # LXD 5.21, as JSON
+        # LXD 5.21 to 6.7 has them here, as JSON.
+        TrustTable("identities", "identifier", "metadata", member_type=_MEMBER_IDENTITY, was_run=False),
     ),
     references=(("warnings", "entity_id", "entity_type_code = 10"),),
     migrations="schema",
@@ -81,7 +85,15 @@ class _Family(Application):
     )
     signs = (frozenset(["nodes", "nodes_roles"]),)
     noise = ("nodes.heartbeat",)
-    member_tables = ("nodes", "nodes_roles", "nodes_failure_domains", "config", "certificates", "identities")
+    member_tables = (
+        "nodes",
+        "nodes_roles",
+        "nodes_failure_domains",
+        "config",
+        "certificates",
+        "identities",
+        "identities_certificates",
+    )
     identities = _IDENTITIES
     local_list = _LOCAL
     manages = True
@@ -92,6 +104,7 @@ class _Family(Application):
     takes_in_again = True
 
     admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
+    phases: ClassVar[Mapping[int, Phase]] = _PHASES
 
     @property
     def transport(self) -> str:
@@ -125,17 +138,25 @@ class _Family(Application):
         with _local_file(files) as path:
             return [Listed(name, address, id) for id, address, _, name in _raft_nodes(path)]
 
+    def local_certificates(self, files: Folder) -> list[Listed]:
+        with _local_file(files) as path:  # local.db has only those of members
+            rows = _query(path, "SELECT name, fingerprint FROM certificates")
+        return [Listed(str(name), "", fingerprint=str(fingerprint)) for name, fingerprint in rows]
+
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "nodes", "id name address"):
             return ""
         # NULL stands for each column that this release lacks, so that `member` always gets rows of the same shape.
-        versions = "NULL, NULL, NULL"
-        if has_columns(tables, "nodes", "schema api_extensions state"):
-            versions = "schema, api_extensions, state"
+        versions = "NULL, NULL"
+        if has_columns(tables, "nodes", "schema api_extensions"):
+            versions = "schema, api_extensions"
+        # Before members could be evacuated, the column was called `pending`.
+        state = next((column for column in ("state", "pending") if column in tables["nodes"]), "NULL")
         roles = "NULL"
         if has_columns(tables, "nodes_roles", "node_id role"):
             roles = "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)"
-        columns = (versions, roles, _certificate_sql(tables), _failure_domain_sql(tables), _heartbeat_sql(tables))
+        certificate = _certificate_sql(tables)
+        columns = (versions, state, roles, certificate, _failure_domain_sql(tables), _heartbeat_sql(tables))
         return f"SELECT id, name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
 
     def member(self, row: Sequence[Any]) -> Listed:
@@ -158,7 +179,7 @@ class _Family(Application):
             roles=frozenset(int(role) for role in (roles or "").split(",") if role),
             row=int(id),
             silence=None if last_heartbeat is None else leader_now - last_heartbeat,
-            state=MemberState(state == _EVACUATED, _heartbeat(*heartbeat), domain),
+            state=MemberState(self.phases.get(state, Phase.UNKNOWN), _heartbeat(*heartbeat), domain, state),
         )
 
     def service(self, directory: str) -> Service:
@@ -255,6 +276,7 @@ class _Lxd(_Family):
 class _Incus(_Family):
     admin = ("incus", "admin")
     compresses = False
+    phases: ClassVar[Mapping[int, Phase]] = {**_PHASES, 3: Phase.EVACUATING, 4: Phase.RESTORING}  # since 6.0.6 and 6.22
 
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
         losing = [member.address for member in members if _SPECIAL_ROLE in member.roles and member.address in addresses]
@@ -265,11 +287,29 @@ class _Incus(_Family):
 
 def _certificate_sql(tables: Tables) -> str:
     """The expression for the certificate of the member `n`."""
+    if "identities_certificates" in tables:
+        return _linked_certificate_sql(tables)
     for trust in _IDENTITIES.trust:
         if has_columns(tables, trust.name, f"type name {trust.certificate}"):
             condition = f"type = {trust.member_type} AND name = n.name"
             return f"(SELECT {trust.certificate} FROM {trust.name} WHERE {condition} ORDER BY rowid DESC)"
     return "NULL"
+
+
+def _linked_certificate_sql(tables: Tables) -> str:
+    """The same since LXD 6.8. An identity may have several certificates, and its identifier names the present one."""
+    needed = {
+        "identities": "id type name identifier",
+        "identities_certificates": "identity_id certificate_id",
+        "certificates": "id fingerprint certificate",
+    }
+    if not all(has_columns(tables, table, columns) for table, columns in needed.items()):
+        return "NULL"
+    return (
+        "(SELECT c.certificate FROM identities AS i JOIN identities_certificates AS link ON link.identity_id = i.id "
+        f"JOIN certificates AS c ON c.id = link.certificate_id WHERE i.type = {_MEMBER_IDENTITY} AND i.name = n.name "
+        "ORDER BY i.id DESC, c.fingerprint = i.identifier DESC, c.id DESC)"
+    )
 
 
 def _heartbeat_sql(tables: Tables) -> str:

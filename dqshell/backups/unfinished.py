@@ -39,6 +39,11 @@ def own_name(staged: str) -> str:
     return re.sub(f"^{_MARKER}_", "", staged)
 
 
+def has_begun(tables: Collection[str]) -> bool:
+    """Whether a restore is running, or has stopped before its end."""
+    return any(is_marker(name) or name == UNFINISHED for name in tables)
+
+
 def is_incomplete(tables: Collection[str]) -> bool:
     """Whether the part of a restore is all that the database has."""
     staged = set(staged_among(tables))

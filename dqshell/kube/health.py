@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from time import time
 
-from ..applications import Application
-from ..cluster.status.application_health import ApplicationFindings
+from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.node import View
+from ..cluster.status.restart_advice import advise_restart
 from ..system.shell_command import shell_command
 from ..wording import counted
 from .compaction import compaction_of
@@ -13,9 +14,9 @@ from .ending_claims import ending_claims, rescues
 from .stall import NO_MANAGER, Query, pulse_of, stall_of
 
 
-def health_findings(query: Query, application: Application | None) -> ApplicationFindings:
+def health_findings(query: Query, view: View) -> HealthFindings:
     """Takes a few short queries if all is well. Raises Error."""
-    found = ApplicationFindings()
+    found = HealthFindings()
     claims = ending_claims(query)
     for rescue in rescues(claims.found.values()):
         findings = found.problems if rescue.loses_data else found.warnings
@@ -25,8 +26,11 @@ def health_findings(query: Query, application: Application | None) -> Applicatio
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
     pulse = pulse_of(query)
     if pulse.time is not None:
-        if stall := stall_of(query, application):
-            found.problems.append(f"{stall.what} {stall.advice}")
+        if stall := stall_of(query, view.application):
+            advice = stall.advice
+            if stall.restarts_nodes:  # the table does not tell on which of them the watch has stalled
+                advice = advise_restart(view, None, advice, is_fault_seen=False)
+            found.problems.append(f"{stall.what} {advice}")
         # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.
         if silence := pulse.silence(time()):
             found.warnings.append(f"{silence.what} {silence.advice}")

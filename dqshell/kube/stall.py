@@ -70,6 +70,7 @@ class Stall:
     what: str
     cure: str
     command: str = ""  # of the cure, if the application is known
+    restarts_nodes: bool = False  # the cure restarts dqlite
 
     @property
     def advice(self) -> str:
@@ -128,8 +129,8 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
     )
     cure = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
     if isinstance(application, Kubernetes):
-        return Stall(what, f"{cure}:", application.restart_watch_command())
-    return Stall(what, f"{cure}.")
+        return Stall(what, f"{cure}:", application.restart_watch_command(), restarts_nodes=True)
+    return Stall(what, f"{cure}.", restarts_nodes=True)
 
 
 def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Stall | None:

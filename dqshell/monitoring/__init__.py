@@ -1,9 +1,12 @@
 """Tell people and programs how a running cluster is doing. Nothing here knows the command line.
 
+    examination   the one place where the findings are gathered, within a `scope`. Its checks are in:
+                      database_content    the application's tables, and an unfinished restore
+                      local_certificates  the certificates on this machine
+                      local_node          what is cheap to know about this machine's node
+                      local_causes        why that node does not answer
     node_table    the table of `nodes`
-    health_check  gathers what `health` judges, and shows the verdict
-    examination   looks beyond the answers of the nodes: into an application's tables, and at this machine
-    local_node    what is cheap to know about this machine's node
+    health_check  adds the tests that `health` can make, and shows the verdict
     metrics       the same for Prometheus
     report        the page for a ticket; `anonymous` takes addresses and paths out of it
     watch         follows the cluster; `screen` takes over the terminal, and `on_event` runs commands

@@ -1,4 +1,4 @@
-"""Gather all that `health` judges, and put the verdict into words or a row."""
+"""Examine the cluster for `health`, with the tests that were requested, and put the verdict into words or a row."""
 
 from __future__ import annotations
 
@@ -7,14 +7,11 @@ from dataclasses import dataclass
 
 from ..cluster.leadership.quorum_check import check_all, in_turn
 from ..cluster.leadership.transfer import consequence
-from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.second_look import under_approval
 from ..cluster.readiness.write_probe import prove_write
-from ..cluster.status.application_health import ApplicationFindings
-from ..cluster.status.application_members import add_states
 from ..cluster.status.findings import Findings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
@@ -26,8 +23,8 @@ from ..errors import ExitCode
 from ..output.console import Console
 from ..output.question import confirm_plan
 from .context import Context
-from .examination import add_local_causes, examine
-from .local_node import add_local_faults
+from .examination import Examination, gather
+from .scope import Scope
 
 
 @dataclass
@@ -38,7 +35,7 @@ class Request:
     max_latency         the milliseconds that a voter may take to answer
     directory           the data of this machine's node; without it, that of the selected application
     finds_local_causes  read that directory if the node does not answer
-    application_database    the database with an application's tables; without it, that of the selected application
+    application_database    the database with an application's tables; see Scope
     write_to            the database for a test write
     """
 
@@ -55,26 +52,13 @@ class Checked:
     """The result of a check. `write_time`: the milliseconds of the test write; None if none has succeeded."""
 
     request: Request
-    view: View
-    findings: ApplicationFindings
-    health: Health
+    examination: Examination
     proof: Findings | None
     write_time: float | None
 
     @property
-    def unchecked(self) -> list[str]:
-        """What may be wrong although nobody sees it, with the reason, or with the option that checks it."""
-        found = list(self.findings.unchecked)
-        if self.view.leader is None:
-            return found
-        if self.proof is not None:
-            tried = [*self.proof.heard, *self.proof.failed]
-            found += [f"whether {node.address} can commit" for node in self.view.voters if node.address not in tried]
-        elif len(self.view.voters) > 1:
-            found.append("whether the voters reach each other and keep up (--prove)")
-        if not self.request.write_to:
-            found.append("whether a database accepts writes (--write)")
-        return found
+    def health(self) -> Health:
+        return self.examination.health
 
     def exit_code(self, require_leader: bool) -> ExitCode:
         """`require_leader`: a leader counts only if a majority of the voters names it."""
@@ -88,10 +72,8 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     console = context.console
     with reusing_connections(target) as reusing:
         view, leaderless = _look_for_a_leader(console, reusing)
-        findings = examine(context, view, reusing.network, request.application_database)
-    if request.finds_local_causes:
-        add_local_causes(findings, context, view, request.directory)
-    add_local_faults(findings, context, view, request.directory)
+        scope = Scope(request.application_database, request.write_to, request.directory, request.finds_local_causes)
+        gathered = gather(context, view, scope, reusing.network)
 
     write_time: float | None = None
     write_problem = ""
@@ -105,11 +87,17 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     if request.prove and view.leader_is_confirmed:
         proof = _prove(context, view)
         view, leaderless = _look_for_a_leader(console, target)  # the leadership has moved
-        add_states(view, findings.members)
 
-    health = Health(view, target.listed, request.max_latency, leaderless, write_problem, proof)
-    health.add(findings.problems, [*findings.warnings, *unfinished_maintenance(view.members())], findings.names)
-    return Checked(request, view, findings, health, proof, write_time)
+    examination = Examination(
+        context,
+        view,
+        gathered,
+        max_latency=request.max_latency,
+        leaderless=leaderless,
+        write_problem=write_problem,
+        proof=proof,
+    )
+    return Checked(request, examination, proof, write_time)
 
 
 def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
@@ -157,11 +145,7 @@ def _prove(context: Context, view: View) -> Findings:
 def in_words(checked: Checked) -> Iterator[str]:
     health = checked.health
     yield health.summary
-    yield from (f"problem: {text}" for text in health.problems)
-    if health.hint:
-        yield f"hint: {health.hint}"
-    yield from (f"warning: {text}" for text in health.warnings)
-    yield from (f"not checked: {text}" for text in checked.unchecked)
+    yield from (f"{label}: {text}" for label, text in checked.examination.remarks())
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     if checked.write_time is not None:
@@ -172,14 +156,14 @@ def as_row(checked: Checked) -> dict[str, object]:
     """Scripts depend on the keys and their order."""
     health = checked.health
     numbers = health.standing.numbers
-    answering = [node for node in checked.view.nodes if node.is_online and node.role is not None]
+    answering = [node for node in checked.examination.view.nodes if node.is_online and node.role is not None]
     return {
         "state": health.state,
         "leader": health.leader or health.named_leader,
         **(dict.fromkeys(numbers) if health.state == UNKNOWN else numbers),
         "problems": health.problems,
         "warnings": health.warnings,
-        "unchecked": checked.unchecked,
+        "unchecked": checked.examination.unchecked,
         "drained": [node.address for node in answering if node.is_drained],
         "needs_restart": [node.address for node in answering if node.restart_reason],
     }

@@ -10,8 +10,9 @@ import os
 from collections.abc import Iterator
 from time import time
 
-from ..cluster.status.application_health import ApplicationFindings
+from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
+from ..cluster.status.restart_advice import advise_restart
 from ..errors import Error, Interrupted
 from ..recovery.data_owner import Owner
 from ..recovery.disk import disk_faults, emptied_files
@@ -19,17 +20,18 @@ from ..recovery.local_directories import likely_directories, names_its_node, own
 from ..system.atomic_file import explained
 from ..system.shell_command import shell_command
 from .context import Context
+from .scope import Scope
 
 _JOINING = 60.0  # seconds that a sound join may take
 
 
-def add_local_faults(findings: ApplicationFindings, context: Context, view: View, directory: str | None) -> None:
-    """Check the node in `directory`, or else that of the application, or else one that is found. Raises Interrupted."""
+def add_local_faults(findings: HealthFindings, context: Context, view: View, scope: Scope) -> None:
+    """Check the node of the scope, or else that of the application, or else one that is found. Raises Interrupted."""
     try:
-        named = _named_directories(view, directory)
+        named = _named_directories(view, scope.directory)
         for path in named or likely_directories(context.chosen.text("servers") or ""):
             with explained("read", path, sudo=True):
-                _check(findings, view, path, is_named=bool(named))
+                _check(findings, view, path, scope, is_named=bool(named))
     except Interrupted:
         raise
     except Error as error:
@@ -56,7 +58,7 @@ def _directory_of_application(view: View) -> str:
     return application.data_directory(application.home) if application is not None and application.home else ""
 
 
-def _check(findings: ApplicationFindings, view: View, directory: str, is_named: bool) -> None:
+def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, is_named: bool) -> None:
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
     if not is_named and (node is None or view.via.routes):
@@ -64,11 +66,19 @@ def _check(findings: ApplicationFindings, view: View, directory: str, is_named: 
     if node is not None and view.runs_elsewhere(node, directory):
         _add_clone(findings, view, node, directory)
         return
+    # In an outage, local_causes.py reads the whole directory of a node that does not answer, and says more.
+    is_outage = not all(one.is_online for one in view.nodes)
+    is_stopped = is_named and is_outage and (node is None or not node.is_online)
+    is_inspected = is_stopped and scope.reads_stopped_node
     if owner.address and (node is None or node.role is None):
-        if view.leader_is_confirmed and all(one.is_online for one in view.nodes):
-            findings.warnings.append(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined")
+        if view.leader_is_confirmed and not is_inspected:
+            kind = findings.problems if is_stopped else findings.warnings
+            kind.append(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined")
         return
-    _add_faults(findings, view, node, owner, directory, is_named)
+    _add_faults(findings, view, node, owner, directory, is_inspected)
+    if is_stopped and node is not None and not is_inspected:
+        command = shell_command("dqshell", "inspect", directory)
+        findings.unchecked.append(f"the files of this machine's node, which does not answer: `{command}` reads them")
 
 
 def _subject(owner: Owner, directory: str) -> str:
@@ -76,11 +86,9 @@ def _subject(owner: Owner, directory: str) -> str:
 
 
 def _add_faults(
-    findings: ApplicationFindings, view: View, node: Node | None, owner: Owner, directory: str, is_named: bool
+    findings: HealthFindings, view: View, node: Node | None, owner: Owner, directory: str, is_inspected: bool
 ) -> None:
     subject = _subject(owner, directory)
-    # For a node that is down, recovery/causes.py reads the whole directory.
-    is_inspected = is_named and node is not None and not node.is_online
     faults = list(disk_faults(directory, with_space=not is_inspected))
     if node is not None and node.is_online:
         faults += _join_faults(view, node, owner, directory)
@@ -89,7 +97,7 @@ def _add_faults(
         findings.warnings += [f"{subject} {fault}" for fault in emptied_files(directory)]
 
 
-def _add_clone(findings: ApplicationFindings, view: View, node: Node, directory: str) -> None:
+def _add_clone(findings: HealthFindings, view: View, node: Node, directory: str) -> None:
     fact = f"{directory} belongs to {node.address}, which answers from another machine"
     if directory == _directory_of_application(view):
         findings.problems.append(
@@ -113,7 +121,8 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
         cure = _how_to_make_way(view, node)
         yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}. {cure}"
     elif age > _JOINING:
-        yield f"is a member, but still tries to join. On this machine, delete {path}, and restart the node."
+        cure = f"On this machine, delete {path}, and restart the node."
+        yield f"is a member, but still tries to join. {advise_restart(view, node, cure, is_fault_seen=True)}"
 
 
 def _how_to_make_way(view: View, node: Node) -> str:

@@ -9,7 +9,8 @@ from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
 
-from ..cluster.status.application_health import ApplicationFindings
+from ..applications.facts import Phase
+from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.node import View
 from ..errors import Error, Interrupted, Refused
@@ -41,15 +42,16 @@ def show_metrics(context: Context, checked: Checked, cluster: str | None) -> Non
     if cluster is None:
         cluster = context.chosen.name
     common_labels = {"cluster": cluster} if cluster else {}
-    sizes = _database_sizes(context, checked.view)
+    view = checked.examination.view
+    sizes = _database_sizes(context, view)
     election = _last_election(context, checked.request.directory)
     gauges = (
         *_cluster_gauges(checked.health),
-        *_node_gauges(checked.view),
-        *_maintenance_gauges(checked.view),
+        *_node_gauges(view),
+        *_maintenance_gauges(view),
         Gauge("database_size_bytes", "Size of the database.", sizes),
         Gauge("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
-        *_application_gauges(checked.findings),
+        *_application_gauges(checked.examination.members),
     )
     for gauge in gauges:
         for line in _format_gauge(gauge, common_labels):
@@ -133,7 +135,7 @@ def _maintenance_gauges(view: View) -> Iterator[Gauge]:
     yield Gauge("node_release_info", "The releases of dqlite that it may run.", releases)
 
 
-def _application_gauges(findings: ApplicationFindings) -> Iterator[Gauge]:
+def _application_gauges(findings: MemberFindings) -> Iterator[Gauge]:
     if findings.application is None:
         return
     members = findings.members
@@ -149,8 +151,10 @@ def _application_gauges(findings: ApplicationFindings) -> Iterator[Gauge]:
         yield _plain_gauge(
             "product_members_offline", "Members that the application counts as offline.", len(findings.offline)
         )
-    if findings.application.has_member_states:
-        yield _plain_gauge("product_members_evacuated", "Members that are evacuated.", len(findings.evacuated))
+    if findings.application.has_member_states and all(one.state.phase is not Phase.UNKNOWN for one in members):
+        yield _plain_gauge(
+            "product_members_evacuated", "Members that are evacuated, even in part.", len(findings.evacuated)
+        )
 
 
 def _database_sizes(context: Context, view: View) -> Samples:

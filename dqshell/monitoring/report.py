@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import os
 import platform
+import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from time import gmtime, strftime
 
 from .. import __version__
-from ..cluster.status.application_health import ApplicationFindings
-from ..cluster.status.health import Health
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import look, once_led
 from ..config.schema import CLUSTER as KEYS
@@ -31,7 +30,8 @@ from ..version import commit
 from ..wording import readable_size
 from .anonymous import anonymized
 from .context import Context
-from .examination import examine
+from .examination import Examination, gather
+from .scope import Scope
 from .sizes import STEP, open_database, pages_of
 
 Lines = Iterator[str]
@@ -44,6 +44,9 @@ _MOST_EVENTS = 20
 
 # The pages of each table and index. SQLite reads them all to count them.
 _TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY pageno DESC, name LIMIT {_MOST_TABLES}"
+
+# The advice to continue a rolling restart repeats the user's own commands, which may contain anything.
+_OPTIONS_OF_A_RESTART = re.compile(r"(?<= rolling-restart) -.*", re.DOTALL)
 
 
 class Report:
@@ -92,7 +95,7 @@ class Report:
         try:
             target = self._context.target
             nodes = self._view.nodes
-            findings = self._findings
+            findings = self._examination.members
         except Error:
             return []
         addresses = [*target.addresses, *target.listed.values(), *(member.address for member in findings.members)]
@@ -117,8 +120,19 @@ class Report:
         )
 
     @cached_property
-    def _findings(self) -> ApplicationFindings:
-        return examine(self._context, self._view, self._context.target.network, timeout=STEP)
+    def _examination(self) -> Examination:
+        scope = Scope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=STEP)
+        return Examination(self._context, self._view, gather(self._context, self._view, scope))
+
+    def _is_quick_to_read(self) -> bool:
+        """Whether the data of this machine's node is small. If it cannot be found, the examination says why."""
+        try:
+            with find_data(self._directories()) as places:
+                return not any(map(_too_large, places))
+        except Interrupted:
+            raise
+        except (Error, OSError):
+            return True
 
     def _versions(self) -> Lines:
         build = __version__
@@ -132,17 +146,13 @@ class Report:
             yield "- no libdqlite on this machine"
 
     def _health(self) -> Lines:
-        findings = self._findings  # first, because it notes the application's failure domains in the view
-        health = Health(self._view, self._context.target.listed, None)
-        health.add(findings.problems, findings.warnings, findings.names)
-        yield f"**{_escaped(health.summary)}**"
-        if health.problems or health.warnings or findings.unchecked:
+        yield f"**{_escaped(self._examination.health.summary)}**"
+        remarks = list(self._examination.remarks())
+        if remarks:
             yield ""
-        yield from [f"- problem: {_escaped(problem)}" for problem in health.problems]
-        if health.hint:
-            yield f"- hint: {_escaped(health.hint)}"
-        yield from [f"- warning: {_escaped(warning)}" for warning in health.warnings]
-        yield from [f"- not checked: {_escaped(reason)}" for reason in findings.unchecked]
+        for label, text in remarks:
+            text = _OPTIONS_OF_A_RESTART.sub(" ... (`health` shows the options)", text)
+            yield f"- {label}: {_escaped(' '.join(text.split()))}"
 
     def _nodes(self) -> Lines:
         nodes = self._view.nodes  # first, because it may fail
@@ -178,18 +188,19 @@ class Report:
         yield from self._members_of_application()
 
     def _members_of_application(self) -> Lines:
-        if application := self._findings.application:
+        findings = self._examination.members
+        if application := findings.application:
             yield f"- in the table of {application.title}:"
-        for member in self._findings.members:
+        for member in findings.members:
             facts = [member.address, *(f"{name} {number}" for name, number in member.version.items())]
             if member.is_pending:
                 facts.append("pending")
-            if member in self._findings.offline:
+            if member in findings.offline:
                 facts.append("offline")
-            if member.state.is_evacuated:
-                facts.append("evacuated")
-            if member.name in self._findings.days:
-                facts.append(f"certificate expires in {self._findings.days[member.name]:.0f} days")
+            if member.state.absence:
+                facts.append(member.state.absence.removeprefix("is "))
+            if member.name in findings.days:
+                facts.append(f"certificate expires in {findings.days[member.name]:.0f} days")
             yield f"  - {_escaped(member.name)}: {_escaped(', '.join(facts))}"
 
     def _databases(self) -> Lines:

@@ -12,7 +12,6 @@ from time import gmtime, localtime, monotonic, strftime, time
 from typing import TypeVar
 
 from ..cluster.status.events import ClusterEvent, Watch
-from ..cluster.status.health import Health
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import Node, View
 from ..cluster.status.observer import Observer
@@ -22,13 +21,18 @@ from ..driver.routing.cluster_identity import another_cluster, same_cluster
 from ..output.console import Console, safe
 from ..system.deadline import Deadline
 from ..system.interrupts import wait
+from .context import Context
+from .examination import Examination, Gathered, gather
 from .on_event import OnEvent
+from .scope import Scope
 from .screen import Screen, sparkline
+from .sizes import STEP
 
 _Item = TypeVar("_Item")
 
 _HISTORY = 300  # number of stored views
 _EVENTS_KEPT = 200
+_GATHER_EVERY_SECONDS = 10.0  # as often as LXD's heartbeats change its table
 _NOBODY = "·"  # stands for a look that found no leader
 _PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
 
@@ -37,15 +41,17 @@ _ERROR_WIDTH = 40  # the reason why a node does not answer
 _SHORTEST_GRAPH = 10
 
 
-def watch(console: Console, target: Target, interval: float, command: str | None, cluster: str) -> None:
+def watch(context: Context, interval: float, command: str | None, cluster: str) -> None:
     """Show the cluster as it changes, with a look every `interval` seconds, until the user stops.
 
     A terminal without cursor control gets a line of text for each change. If there is a `command`, it is run for each
     event of the `cluster`; see OnEvent.
     """
+    console, target = context.console, context.target
     environment = console.environment
     is_screen = console.is_for_a_person and not environment.is_dumb
     seen = Watch()
+    examiner = _Examiner(context)
     notices: list[str] = []  # for the screen, where they appear among the events
 
     def notice(message: str) -> None:
@@ -71,7 +77,7 @@ def watch(console: Console, target: Target, interval: float, command: str | None
                 on_event.see(view, begun)
             events = list(seen.see(view, begun))
             if screen is not None:
-                state = str(Health(view, {}, None, seen.leaderless(begun)))
+                state = examiner.examine(view, seen.leaderless(begun)).one_line
                 picture.add(view, state, [*map(str, events), *notices], time())
                 notices.clear()
                 is_over = screen.show_until(next_look)
@@ -106,6 +112,26 @@ class _Watcher:
             self._notice(another_cluster(leader.address, before, leader.members))
             cluster.follow(leader.members)
         return view
+
+
+class _Examiner:
+    """Judges each view. What lies beyond it costs a new connection to the leader, so that is gathered less often."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._gathered: Gathered | None = None
+        self._gathered_for: object = None  # the state of the nodes at that time
+        self._expiry = Deadline(0.0)
+
+    def examine(self, view: View, leaderless: float) -> Examination:
+        # Findings and their advice depend on who leads, votes and answers.
+        nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
+        state = nodes, view.leader_is_confirmed
+        if self._gathered is None or state != self._gathered_for or self._expiry.has_passed:
+            self._gathered = gather(self._context, view, Scope(timeout=min(STEP, self._context.target.network.timeout)))
+            self._gathered_for = state
+            self._expiry = Deadline(_GATHER_EVERY_SECONDS)
+        return Examination(self._context, view, self._gathered, leaderless=leaderless)
 
 
 def _show_as_lines(console: Console, events: Iterable[ClusterEvent]) -> None:

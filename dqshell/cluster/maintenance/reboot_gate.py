@@ -92,8 +92,8 @@ def _objections(admin: Administrator, node: Member) -> Iterator[str]:
             yield doubts[other.address]
         elif state is not None and state.is_offline:
             yield f"the application counts {other.address} as offline"
-        elif state is not None and state.is_evacuated:
-            yield f"{other.address} is evacuated"
+        elif state is not None and state.absence:
+            yield f"{other.address} {state.absence}"
 
 
 def _refusal(node: Member, why: str, advice: str) -> Refused:

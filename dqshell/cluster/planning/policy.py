@@ -72,8 +72,8 @@ class Policy:
             return FORMER_LEADER
         if any(self._address(name, view) == node.address for name in self.never):
             return "is in the setting never_lead"
-        if node.is_evacuated:
-            return "is evacuated"
+        if node.application_state is not None and node.is_evacuated:
+            return node.application_state.absence
         return ""
 
     def _address(self, name: str, view: View) -> str:

@@ -7,35 +7,32 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...applications import Application
-from ...applications.facts import Heartbeat, Listed
+from ...applications.facts import Heartbeat, Listed, Phase
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
 from .application_members import Membership, is_same, on_this_machine
-from .health import SOON, about_expiry
-from .node import View
+from .health_findings import HealthFindings
+from .node import Node, View
+from .restart_advice import advise_restart
 
 _MOST_NAMED = 5  # members in one sentence
 _CLOCKS_DIFFER = 2.0  # seconds; a smaller difference may be only the time that the answer took
 
 
 @dataclass
-class ApplicationFindings:
-    """What `health` has found beyond the answers of the nodes.
+class MemberFindings(HealthFindings):
+    """The findings about an application's members, with the facts behind them.
 
-    unchecked    what could not be checked, and why
     names        the application's names for the nodes, by address
     named        every name of a member that was seen
-    application      whose list of members was read; if None, the rest is empty
+    application  whose list of members was read; if None, the rest is empty
     members      that list
     mismatched   the addresses that are in one list of members, and not in another
     behind       the members that have not been upgraded
     days         until the members' own certificates expire, by name
     """
 
-    problems: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-    unchecked: list[str] = field(default_factory=list)
     names: Mapping[str, str] = field(default_factory=dict)
     named: list[str] = field(default_factory=list)
     application: Application | None = None
@@ -53,16 +50,10 @@ class ApplicationFindings:
     def evacuated(self) -> list[Listed]:
         return [member for member in self.members if member.state.is_evacuated]
 
-    def note_expiry(self, what: str, days: float, cure: str) -> None:
-        if days < 0:
-            self.problems.append(f"{what} {about_expiry(days)}. {cure}")
-        elif days < SOON:
-            self.warnings.append(f"{what} {about_expiry(days)}")
 
-
-def judge(view: View, membership: Membership) -> ApplicationFindings:
+def judge(view: View, membership: Membership) -> MemberFindings:
     """Hold the application's list of members against the cluster."""
-    found = ApplicationFindings()
+    found = MemberFindings()
     if membership.unchecked:
         found.unchecked.append(f"the application's members and versions: {membership.unchecked}")
     elif membership.application is not None and membership.application.member_tables:
@@ -72,7 +63,8 @@ def judge(view: View, membership: Membership) -> ApplicationFindings:
         _compare_with_this_machine(found, membership.application, view)
         _compare_versions(found, membership.application, membership, view)
         _check_certificates(found, membership.application)
-        _check_states(found, membership.application, view)
+        _check_heartbeats(found, membership.application, view)
+        _check_phases(found, membership.application)
     return found
 
 
@@ -80,16 +72,24 @@ def _named(member: Listed) -> str:
     return f"{member.name} ({member.address})" if member.address else member.name
 
 
+def _all_named(members: Sequence[Listed]) -> str:
+    return listed([_named(member) for member in members], _MOST_NAMED)
+
+
+def _node_of(member: Listed, view: View) -> Node | None:
+    return next((node for node in view.nodes if is_same(member, node)), None)
+
+
 def _answers(member: Listed, view: View) -> bool:
     return any(node.is_online and is_same(member, node) for node in view.nodes)
 
 
-def _name_of_leader(found: ApplicationFindings, view: View) -> str:
+def _name_of_leader(found: MemberFindings, view: View) -> str:
     assert view.leader is not None  # the table was read there
     return next((member.name for member in found.members if is_same(member, view.leader)), view.leader.address)
 
 
-def _compare_with_dqlite(found: ApplicationFindings, application: Application, view: View) -> None:
+def _compare_with_dqlite(found: MemberFindings, application: Application, view: View) -> None:
     nodes = [node for node in view.nodes if node.role is not None]
     for member in found.members:
         node = next((node for node in nodes if is_same(member, node)), None)
@@ -99,7 +99,7 @@ def _compare_with_dqlite(found: ApplicationFindings, application: Application, v
                 remove = application.how_to_forget(member, is_lost=not node.is_online)
                 cure = f"If that lasts longer than a minute, {remove}"
             found.problems.append(f"{_named(member)} is pending: it has not finished joining. {cure}")
-        elif node is None:
+        elif node is None and member.state.phase not in (Phase.LEAVING, Phase.UNKNOWN):  # these may have left dqlite
             found.mismatched.add(member.address)
             found.problems.append(f"{application.title} lists {_named(member)}, but dqlite does not. {cure}")
     for node in nodes:
@@ -109,7 +109,7 @@ def _compare_with_dqlite(found: ApplicationFindings, application: Application, v
             found.problems.append(f"dqlite lists {node.address}, but {application.title} does not. {cure}")
 
 
-def _compare_with_this_machine(found: ApplicationFindings, application: Application, view: View) -> None:
+def _compare_with_this_machine(found: MemberFindings, application: Application, view: View) -> None:
     """Members about which the table and dqlite differ are reported already."""
     if not (application.local_list and application.home):
         return
@@ -141,10 +141,13 @@ def _how_to_restart(application: Application, view: View) -> str:
         drain = application.dqshell("drain", "--strict", "--yes", "self")
         undrain = application.dqshell("undrain", "--yes", "--wait", "600", "self")
         command = f"{drain} && {command} && {undrain}"
-    return f"Heartbeats correct that within a minute. If not, restart one member at a time. Here, run: {command}"
+    here = next(iter(view.on_this_machine()), None)
+    # The list comes from the leader's heartbeats, so the fault may be on any machine.
+    restart = advise_restart(view, here, f"Restart one member at a time. Here, run: {command}", is_fault_seen=False)
+    return f"Heartbeats correct that within a minute. The rest applies only if they do not. {restart}"
 
 
-def _compare_versions(found: ApplicationFindings, application: Application, membership: Membership, view: View) -> None:
+def _compare_versions(found: MemberFindings, application: Application, membership: Membership, view: View) -> None:
     """An upgraded member writes its versions into the table, and then serves nobody until all have the same."""
     members = [member for member in found.members if not member.is_pending]
     if not members:
@@ -163,6 +166,8 @@ def _compare_versions(found: ApplicationFindings, application: Application, memb
             continue
         found.behind.append(member)
         cure = f"Upgrade and restart {application.title} on {member.name}."
+        if node := _node_of(member, view):
+            cure = advise_restart(view, node, cure, is_fault_seen=True)
         sql = application.upgrade_sql(membership.tables, member, newest)
         if sql and not _answers(member, view):
             cure += f" If it is gone for good, run: {application.dqshell(application.database, sql)}"
@@ -171,7 +176,13 @@ def _compare_versions(found: ApplicationFindings, application: Application, memb
         )
 
 
-def _check_certificates(found: ApplicationFindings, application: Application) -> None:
+def _check_certificates(found: MemberFindings, application: Application) -> None:
+    missing = [member for member in found.members if not (member.certificate or member.is_pending)]
+    if missing and application.lists_certificates:
+        found.unchecked.append(
+            f"the member certificate of {_all_named(missing)}: none was found under that name in the tables that "
+            "dqshell knows"
+        )
     for member in found.members:
         if not member.certificate:
             continue
@@ -188,18 +199,32 @@ def _check_certificates(found: ApplicationFindings, application: Application) ->
         found.note_expiry(what, found.days[member.name], cure)
 
 
-def _check_states(found: ApplicationFindings, application: Application, view: View) -> None:
-    """Report the members that the application counts as offline, and those that it has evacuated."""
+def _check_heartbeats(found: MemberFindings, application: Application, view: View) -> None:
+    """Report the members that the application counts as offline."""
+    unknown = [member for member in found.members if member.state.heartbeat is None and not member.is_pending]
+    if unknown and application.has_member_states:
+        found.unchecked.append(
+            f"whether {application.title} counts {_all_named(unknown)} as online: no time of a heartbeat was found"
+        )
     down = [member for member in found.offline if not _answers(member, view)]
     if down:
         found.problems.append(_count_as_offline(down, application))
     answering = [member for member in found.offline if member not in down]
     if answering:
         found.problems.append(f"{_count_as_offline(answering, application)}. {_why_offline(answering, found, view)}")
-    # Somebody has evacuated them on purpose, so this is only a warning, as for a drained node.
-    for member in found.evacuated:
+
+
+def _check_phases(found: MemberFindings, application: Application) -> None:
+    """Somebody has taken these members out of service on purpose, so that is only a warning, as for a drained node."""
+    for member in found.members:
+        phase, text = member.state.phase, f"{_named(member)} {member.state.absence}"
         restore = application.how_to_run(application.restore_command(member.name))
-        found.warnings.append(f"{_named(member)} is evacuated. When its maintenance is over, {restore}")
+        if phase is Phase.UNKNOWN:
+            found.unchecked.append(f"whether {member.name} is in service: it {member.state.absence}")
+        elif phase is Phase.EVACUATED:
+            found.warnings.append(f"{text}. When its maintenance is over, {restore}")
+        elif phase is not Phase.IN_SERVICE:
+            found.warnings.append(f"{text}. Take no other member down until {application.title} has finished that")
 
 
 def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
@@ -208,12 +233,12 @@ def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
 
 
 def _count_as_offline(members: Sequence[Listed], application: Application) -> str:
-    names = listed([_named(member) for member in members], _MOST_NAMED)
+    names = _all_named(members)
     return f"{application.title} counts {names} as offline: no heartbeat for {_rounded(_latest_heartbeat(members).age)}"
 
 
-def _why_offline(members: Sequence[Listed], found: ApplicationFindings, view: View) -> str:
-    """The likely cause if members count as offline although their nodes answer."""
+def _why_offline(members: Sequence[Listed], found: MemberFindings, view: View) -> str:
+    """What is known about the cause if members count as offline although their nodes answer."""
     assert view.leader is not None  # the table was read there
     assert found.application is not None
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
@@ -240,19 +265,25 @@ def _sends_no_heartbeats(leader: Listed) -> bool:
 
 
 def _about_silent_leader(leader: Listed, application: Application, view: View) -> str:
-    """LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
-    They read that copy when they start, and do not notice a vote that they get in dqlite alone."""
+    """A heartbeat is a write, so whatever stops writes looks like this. There is one more cause, which cannot be seen.
+
+    LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
+    They read that copy when they start, and do not notice a vote that they get in dqlite alone.
+    """
     assert leader.state.heartbeat is not None
     condition = "In that case"
     if len(view.voters) == 1:
         condition = "If a drain has lent it the vote, undrain the other member. Otherwise"
-    cure = f"{condition}, restart {application.title} on {leader.name}"
+    cure = (
+        f"If writes succeed, the leader's {application.title} may not know that it is a voter, because it got that "
+        f"role in dqlite alone. {condition}, restart {application.title} on {leader.name}"
+    )
     if application.home:  # which tells how it is installed
         cure += f". There, run: {application.service(application.home).restart}"
     return (
-        f"the leader {leader.name} sends no heartbeats, or has sent none yet since an election or a restore. "
-        f"Check again in {_rounded(leader.state.heartbeat.threshold)}. If it stays so, its {application.title} most "
-        f"likely does not know that it is a voter, because it got that role in dqlite alone. {cure}"
+        f"the leader {leader.name} sends no heartbeats or cannot store them, or has sent none yet since an election or "
+        f"a restore. Check again in {_rounded(leader.state.heartbeat.threshold)}, with --write. The cause was not "
+        f"checked. {advise_restart(view, view.leader, cure, is_fault_seen=False)}"
     )
 
 

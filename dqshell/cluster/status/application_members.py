@@ -29,12 +29,14 @@ class Membership:
 
     application    None if the tables are those of none
     unchecked  why `members` could not be read; "" if they were, or if the application has no list
+    is_unread  not even the names of the tables could be read
     """
 
     application: Application | None
     tables: Tables = field(default_factory=dict)
     members: list[Listed] = field(default_factory=list)
     unchecked: str = ""
+    is_unread: bool = False
 
     def at(self, address: str) -> Listed | None:
         return next((member for member in self.members if member.address == address), None)

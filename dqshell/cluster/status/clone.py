@@ -1,7 +1,8 @@
 """Recognise a machine that has a copy of a member's files, as after a virtual machine was cloned.
 
-Its files name an address that it does not have, and the original answers there. Two sound setups look the same at
-first: a node behind NAT, and dqshell in a container into which the node's files are mounted.
+Its files name an address that it does not have, and the original answers there. Three sound setups look the same at
+first: a node behind NAT, dqshell in a container into which the node's files are mounted, and dqshell on the host of the
+node's container, with DQSHELL_ROOT.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import os
 import socket
 from contextlib import suppress
 
+from ...applications import Application
 from ...driver.transport.dial import split_address
 from ...errors import ConfigurationError
 from ...system.deadline import Deadline
@@ -20,8 +22,10 @@ _ESTABLISHED, _LISTENING = "01", "0A"  # states in /proc/net/tcp
 _ARRIVAL = 1.0  # seconds for a connection to come back to this machine
 
 
-def is_clone(directory: str, address: str) -> bool:
+def is_clone(directory: str, address: str, application: Application | None = None) -> bool:
     """Whether the node that answers at `address` runs elsewhere, although `directory` names it. False if in doubt."""
+    if application is not None and application.is_below_root:  # the user has said that the files are not this machine's
+        return False
     if is_on_this_machine(address) or _is_volume_of_container(directory):
         return False
     try:

@@ -328,7 +328,7 @@ class View:
         """Whether `directory` is only a copy of this node's. That cannot be told if it is down, or behind a tunnel."""
         from .clone import is_clone  # few commands need it
 
-        return node.is_online and not self.via.routes and is_clone(directory, node.address)
+        return node.is_online and not self.via.routes and is_clone(directory, node.address, self.application)
 
     def _own_node(self) -> Node:
         """The node that `self` stands for. Raises InterfaceError."""

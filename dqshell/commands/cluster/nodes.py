@@ -56,7 +56,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     # At the prompt, .connect may have left the servers of the settings.
     name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
     try:
-        show(call.console, call.target, watch, exec, name or ",".join(call.target.addresses))
+        show(call, watch, exec, name or ",".join(call.target.addresses))
     except Cancelled:  # the usual way to leave it
         if not call.at_prompt:
             raise
@@ -173,7 +173,7 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
     """
-    from ...monitoring import examination, health_check  # the other commands here do without the applications
+    from ...monitoring import health_check, local_causes  # the other commands here do without the applications
 
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
@@ -194,7 +194,7 @@ def health(
     try:
         _, target = call.console, call.target
     except ConfigurationError as error:
-        raise examination.with_local_causes(error, call) from None
+        raise local_causes.with_local_causes(error, call) from None
 
     checked = health_check.check(call, target, request)
     if format == _PROMETHEUS:

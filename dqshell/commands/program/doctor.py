@@ -13,11 +13,13 @@ from typing import NamedTuple
 import click
 
 from ... import applications
-from ...cluster.status.health import GREEN, Health
+from ...cluster.status.health import GREEN
 from ...cluster.status.lookup import look_at_all
 from ...config import settings
 from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, ExitCode, Interrupted
+from ...monitoring.examination import Examination, gather
+from ...monitoring.scope import Scope
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox
 from ...sandbox.node import NodeError, installed_version, library_version
@@ -48,7 +50,8 @@ _OLDEST, _NEWEST = (3, 10), (3, 14)
 @connection_options
 def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
     """Check this installation: Python, the terminal, libdqlite, files, profiles, and whether a sandbox starts. With -C
-    or -s, also check whether that cluster can be reached. Exits with 6 if there is a problem.
+    or -s, also examine that cluster, as `health` does. Exits with 6 if there is a problem with the installation, or if
+    no node can be reached.
 
     Examples:
       dqshell doctor
@@ -207,10 +210,11 @@ def _check_cluster(call: Call) -> Finding:
     except Error as error:
         return Finding(BAD, error.message, error.advice)
     view = look_at_all(call.console, target, needs_members=False)
-    health = Health(view, target.listed, None)
-    if health.state == GREEN:
-        return Finding(OK, health.summary)
+    examination = Examination(call, view, gather(call, view, Scope()))
+    health = examination.health
     more = f"`{shell_command('dqshell', 'health')}` tells more."
+    if health.state == GREEN:
+        return Finding(OK, examination.one_line)
     if any(node.is_online for node in view.nodes):
         return Finding(WARNING, str(health), health.hint or more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)

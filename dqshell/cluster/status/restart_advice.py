@@ -1,0 +1,53 @@
+"""Decide whether a finding may advise the restart of a running node.
+
+While the cluster tolerates no failure, the restart of a voter stops it. It then stays down if the real fault is on
+another voter, such as a full disk, because applications need a working quorum to start. So in that state, a restart is
+advised at once only for a fault that was seen on that very node.
+"""
+
+from __future__ import annotations
+
+from ...driver import VOTER
+from ...system.shell_command import remote_command
+from ...wording import listed
+from .node import Node, View
+from .quorum import Standing
+
+
+def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen: bool) -> str:
+    """The `advice` to restart a node, with what must come before it; or what to do instead.
+
+    `advice`: whole sentences, which may end with a command. `node`: None if it may be any voter. `is_fault_seen`: the
+    fault was seen on this node, and is not only inferred from its effects.
+    """
+    if not _stops_the_cluster(view, node):
+        return advice
+    members = view.members()
+    if is_fault_seen or len(members) == 1:
+        return f"The cluster tolerates no failure, so it is down during the restart. {advice}"
+    first = f"First run `{health_elsewhere(view)}` on the other machines, and mend what it finds there"
+    away = [one.address for one in members if one.role == VOTER and (one.drained or not one.online)]
+    if away:
+        return (
+            f"The cluster tolerates no further failure, so take no running voter down. {first}. If it finds nothing, "
+            f"bring {listed(away)} back into service, or remove what is lost for good. Then check again"
+        )
+    # With one or two voters, no better moment will come.
+    return f"The cluster tolerates no failure, so it is down during a restart. {first}. If it finds nothing: {advice}"
+
+
+def health_elsewhere(view: View) -> str:
+    """The command `health` for another member's machine. That has its own files, so only the application is named."""
+    application = view.application
+    return remote_command("dqshell", "health", *(("-C", application.name) if application and application.name else ()))
+
+
+def _stops_the_cluster(view: View, node: Node | None) -> bool:
+    """Whether the others are too few without this node. A drained voter may go down at any time."""
+    if node is not None and (node.role != VOTER or not node.is_online):
+        return False
+    others = Standing(
+        one.changed(online=one.online and not one.drained and (node is None or one.id != node.id))
+        for one in view.members()
+    )
+    return others.tolerates < 1 if node is None else not others.works

@@ -1,0 +1,61 @@
+"""Find out why the node of this machine does not answer. This reads all of its data."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from .. import applications
+from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.node import View
+from ..errors import ConfigurationError, Error, Interrupted
+from .context import Context
+
+
+def add_local_causes(findings: HealthFindings, context: Context, view: View, directory: str | None) -> None:
+    """Say why the node of this machine does not answer, if it does not. Raises Interrupted.
+
+    Its data is in `directory`, or else in that of the application which -C names.
+    """
+    application = view.application
+    if application is not None and not application.home:  # its files on this machine were not used
+        application = None
+    if directory is None and application is not None:
+        directory = application.data_directory(application.home)
+    if directory is None or all(node.is_online for node in view.nodes):
+        return
+    try:
+        findings.problems += _causes_in_directory(context, view, application, directory)
+    except Interrupted:
+        raise
+    except Error as error:
+        findings.unchecked.append(f"the node of this machine: {error.message}")
+
+
+def with_local_causes(error: ConfigurationError, context: Context) -> ConfigurationError:
+    """The error with more advice if an application's files do not even name the nodes, and its directory shows why."""
+    application = applications.by_name(context.application)
+    if application is None:
+        return error
+    advice = [error.advice] if error.advice else []
+    with suppress(Error):
+        for directory in context.data_directories():
+            advice = _causes_in_directory(context, None, application, directory) + advice
+    return error.amended(advice="\n  ".join(advice))
+
+
+def _causes_in_directory(
+    context: Context, view: View | None, application: applications.Application | None, directory: str
+) -> list[str]:
+    from ..recovery.causes import causes  # a healthy cluster needs none of these
+    from ..recovery.data_places import find_data
+    from ..sandbox.node import installed_version
+    from ..system.atomic_file import explained
+
+    progress = context.console.progress
+    sentences: list[str] = []
+    with find_data([directory]) as places, explained("read", directory, sudo=True):
+        for place in places:
+            if place.path:
+                sentences += causes(place, view, application, installed_version, progress)
+    progress("")
+    return sentences

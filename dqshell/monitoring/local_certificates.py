@@ -1,0 +1,110 @@
+"""Check the certificates in the application's files on this machine.
+
+With an expired one, its daemon does not start, or is refused. So is a member whose certificate was replaced. Only its
+own machine can tell, because all nodes show the cluster's certificate to their clients.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ..applications import Application
+from ..applications.facts import Listed
+from ..cluster.status.application_health import MemberFindings
+from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.node import View
+from ..cluster.status.restart_advice import advise_restart, health_elsewhere
+from ..data_directory.files import Folder
+from ..driver.transport import certificate
+from ..errors import ConfigurationError, reason_of
+from .context import Context
+
+_FINGERPRINT_DIGITS = 12  # as LXD and Incus show it
+
+
+def add_certificate_faults(findings: HealthFindings, context: Context, view: View, members: MemberFindings) -> None:
+    application = view.application
+    if application is None or not application.home:
+        return
+    chosen = context.chosen
+    # With a pin, that is the certificate which all nodes show, and `cert` is this member's own. Without one, all
+    # share `cert`.
+    shared_key, own_key = ("cert", "") if chosen["pin"] is None else ("pin", "cert")
+    paths = {key: chosen.text(key) for key in ("cert", "pin") if chosen.origin(key) == f"profile {application.name}"}
+    try:
+        if shared := paths.get(shared_key):
+            _check_shared(findings, view, shared)
+        if own := paths.get(own_key):
+            _check_own(findings, view, application, members, own)
+    except ConfigurationError as error:
+        findings.unchecked.append(f"the certificates of this machine: {error.message}")
+
+
+def _check_shared(findings: HealthFindings, view: View, path: str) -> None:
+    """Read the file, unless the nodes have shown the certificate to be valid. Raises ConfigurationError."""
+    days_left = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
+    if not days_left or min(days_left) < 0:
+        cure = "Put a new one and its key there on every member, and restart them."
+        findings.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, cure)
+
+
+def _check_own(
+    findings: HealthFindings, view: View, application: Application, members: MemberFindings, path: str
+) -> None:
+    """Check that the member's certificate is valid, and is the one that is listed. Raises ConfigurationError."""
+    own = certificate.read(path)[0]
+    address = application.address_here()
+    name = members.names.get(address, "")
+    if name not in members.days:  # otherwise, the table has told when it expires
+        cure = f"The others refuse this member. Run `{health_elsewhere(view)}` on one of them to see how to fix it."
+        findings.note_expiry(f"the certificate {path}", own.days_left, cure)
+
+    what = f"whether {path} is the certificate that {application.title} lists for this member"
+    try:
+        place, trusted = _trusted(application, members, name)
+    except OSError as error:
+        findings.unchecked.append(f"{what}: {application.local_list} cannot be read: {reason_of(error)}")
+        return
+    if not trusted:
+        findings.unchecked.append(f"{what}: no list of certificates was found")
+    elif own.sha256 not in trusted:  # any name will do, because a renamed member's certificate keeps the old one
+        fault = f"{path} is not a certificate that {application.title} lists for its members in {place}"
+        fault += f". Its fingerprint is {own.sha256[:_FINGERPRINT_DIGITS]}"
+        if expected := [fingerprint for fingerprint, owner in trusted.items() if owner == name]:
+            fault += f", but {name} is listed with {expected[-1][:_FINGERPRINT_DIGITS]}"
+        findings.problems.append(f"{fault}. {_how_to_get_trusted(view, application, name, address)}")
+
+
+def _trusted(application: Application, members: MemberFindings, name: str) -> tuple[str, dict[str, str]]:
+    """Where the members' certificates are listed, and their names by fingerprint. Raises OSError.
+
+    The cluster's tables are newer than this machine's copy. But a member that is refused cannot read them.
+    """
+    if name in members.days:
+        return "its database", _by_fingerprint([one for one in members.members if one.name in members.days])
+    local = application.local_certificates(Folder(application.data_directory(application.home)))
+    return application.local_list, _by_fingerprint(local)
+
+
+def _by_fingerprint(members: Sequence[Listed]) -> dict[str, str]:
+    """Raises ConfigurationError if a certificate is damaged."""
+    names = {member.fingerprint: member.name for member in members if member.fingerprint}
+    for member in members:
+        if certificate.is_pem(member.certificate):  # anything else would be taken for a path
+            names[certificate.read(member.certificate)[0].sha256] = member.name
+    return names
+
+
+def _how_to_get_trusted(view: View, application: Application, name: str, address: str) -> str:
+    cure = f"Put the listed certificate and its key back, from a backup, and restart {application.title}"
+    if restart := application.service(application.home).restart:
+        cure += f". For that, on this machine run: {restart}"
+    node = next((node for node in view.nodes if address in (node.address, node.listed_as)), None)
+    if node is not None and view.leader_is_confirmed:  # otherwise, this machine cannot tell what a restart costs
+        cure = advise_restart(view, node, cure, is_fault_seen=True)
+    remove = application.how_to_remove(name, address, is_lost=True)
+    return (
+        f"The others refuse a member with an unlisted certificate. {cure}\n"
+        f"  Only if the old key is lost, the member must join anew, and {application.title} forgets what it runs. To "
+        f"remove it, {remove}"
+    )

@@ -1,0 +1,23 @@
+"""Describe where an examination looks, and what it may cost."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Scope:
+    """The defaults suit a probe that runs every few seconds.
+
+    database            the one that the user has named; without it, that of the application, or the configured one
+    write_to            the database in which the caller makes a test write
+    directory           the data of this machine's node; without it, that of the application
+    reads_stopped_node  read all of that data if the node does not answer. This adds causes, and changes no verdict
+    timeout             the seconds for each step with the leader; without it, --timeout
+    """
+
+    database: str | None = None
+    write_to: str | None = None
+    directory: str | None = None
+    reads_stopped_node: bool = False
+    timeout: float | None = None
