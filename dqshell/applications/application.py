@@ -175,9 +175,9 @@ class Application:
         """The members according to the application's files beside a data directory. Raises OSError."""
         return []
 
-    def local_certificates(self, files: Folder) -> list[Listed]:
-        """The members whose certificates those files trust, with a `certificate` or a `fingerprint`. Raises OSError."""
-        return [member for member in self.local_members(files) if member.certificate]
+    def certificates_here(self) -> list[Listed]:
+        """The members whom its files in `home` trust, each with a `certificate` or a `fingerprint`. Raises OSError."""
+        return [member for member in self.local_members(Folder(self.data_directory(self.home))) if member.certificate]
 
     # Its database.
 

@@ -68,9 +68,10 @@ class MemberState:
         """Why it does not count as in service, as the end of a sentence about it; "" if it does."""
         if self.phase is Phase.IN_SERVICE:
             return ""
+        text: str = self.phase.value
         if self.phase is Phase.UNKNOWN and self.stored_phase is not None:
-            return f"{self.phase.value} ({self.stored_phase!r})"
-        return self.phase.value
+            text += f" ({self.stored_phase!r})"
+        return text
 
     @property
     def is_offline(self) -> bool:

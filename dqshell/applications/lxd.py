@@ -138,9 +138,9 @@ class _Family(Application):
         with _local_file(files) as path:
             return [Listed(name, address, id) for id, address, _, name in _raft_nodes(path)]
 
-    def local_certificates(self, files: Folder) -> list[Listed]:
-        with _local_file(files) as path:  # local.db has only those of members
-            rows = _query(path, "SELECT name, fingerprint FROM certificates")
+    def certificates_here(self) -> list[Listed]:
+        path = _local_db_of(self.data_directory(self.home))
+        rows = _query(path, "SELECT name, fingerprint FROM certificates")  # local.db has only those of members
         return [Listed(str(name), "", fingerprint=str(fingerprint)) for name, fingerprint in rows]
 
     def members_sql(self, tables: Tables) -> str:

@@ -93,18 +93,20 @@ def _why_not_open(database: str, context: Context, view: View, scope: Scope, fou
     To check a name that nothing vouches for, a follower may copy the database. Unasked, that is done only once.
     """
     assert view.leader is not None
-    known, members = context.known_databases(is_asked_for=database == scope.write_to), view.leader.members
+    is_asked_for = database == scope.write_to
+    known, members = context.known_databases(is_asked_for), view.leader.members
     network = context.target.network
     if known.has(database, members):
         return ""
     if scope.database or database in known.vouched:
-        exists = look_up(database, view.leader.address, members, network, known, _WarningsAsFindings(found)) == database
-    elif _can_remember_names():
-        exists = is_there(database, view, network, context.policy(), is_asked_for=False)
-    else:
-        command = shell_command("dqshell", "health", "--", database)
+        name = look_up(database, view.leader.address, members, network, known, _WarningsAsFindings(found))
+        return "" if name == database else f"there is no database {database!r}"
+    command = shell_command("dqshell", "health", "--", database)
+    if not _can_remember_names():
         return f"{database!r} is not known to exist, and {settings.databases()} cannot be written. Run: {command}"
-    return "" if exists else f"there is no database {database!r}"
+    if is_there(database, view, network, context.policy(), is_asked_for):
+        return ""
+    return f"{database!r} does not exist, or could not be looked for safely. To find out, run: {command}"
 
 
 def _can_remember_names() -> bool:

@@ -14,7 +14,6 @@ from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.restart_advice import advise_restart, health_elsewhere
-from ..data_directory.files import Folder
 from ..driver.transport import certificate
 from ..errors import ConfigurationError, reason_of
 from .context import Context
@@ -82,8 +81,7 @@ def _trusted(application: Application, members: MemberFindings, name: str) -> tu
     """
     if name in members.days:
         return "its database", _by_fingerprint([one for one in members.members if one.name in members.days])
-    local = application.local_certificates(Folder(application.data_directory(application.home)))
-    return application.local_list, _by_fingerprint(local)
+    return application.local_list, _by_fingerprint(application.certificates_here())
 
 
 def _by_fingerprint(members: Sequence[Listed]) -> dict[str, str]:

@@ -67,8 +67,7 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, i
         _add_clone(findings, view, node, directory)
         return
     # In an outage, local_causes.py reads the whole directory of a node that does not answer, and says more.
-    is_outage = not all(one.is_online for one in view.nodes)
-    is_stopped = is_named and is_outage and (node is None or not node.is_online)
+    is_stopped = is_named and _is_missed(node, view)
     is_inspected = is_stopped and scope.reads_stopped_node
     if owner.address and (node is None or node.role is None):
         if view.leader_is_confirmed and not is_inspected:
@@ -79,6 +78,11 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, i
     if is_stopped and node is not None and not is_inspected:
         command = shell_command("dqshell", "inspect", directory)
         findings.unchecked.append(f"the files of this machine's node, which does not answer: `{command}` reads them")
+
+
+def _is_missed(node: Node | None, view: View) -> bool:
+    """Whether this machine's node does not answer. If it was not asked, it may be any that does not."""
+    return not all(one.is_online for one in ([node] if node else view.nodes))
 
 
 def _subject(owner: Owner, directory: str) -> str:

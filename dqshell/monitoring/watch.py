@@ -124,11 +124,13 @@ class _Examiner:
         self._expiry = Deadline(0.0)
 
     def examine(self, view: View, leaderless: float) -> Examination:
+        network = self._context.target.network
+        view.application, view.via = network.application, network.via  # a glance has only the answers
         # Findings and their advice depend on who leads, votes and answers.
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed
         if self._gathered is None or state != self._gathered_for or self._expiry.has_passed:
-            self._gathered = gather(self._context, view, Scope(timeout=min(STEP, self._context.target.network.timeout)))
+            self._gathered = gather(self._context, view, Scope(timeout=min(STEP, network.timeout)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
         return Examination(self._context, view, self._gathered, leaderless=leaderless)

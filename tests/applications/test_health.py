@@ -245,3 +245,4 @@ def test_a_node_that_was_removed_is_not_to_be_started(juju):
     sandbox.stop(1)
     said = dqshell("health").stdout
     assert ("is not a member any more" in said, "Start it" in said) == (True, False)
+    assert dqshell("health", "-q").stdout.startswith("degraded"), "the verdict needs no reading of the data"

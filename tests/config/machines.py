@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING
 import yaml
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+    from tests.certificates import Pair
 
 MICROK8S = "/var/snap/microk8s/current/var/kubernetes/backend"
 MICROCLOUD = "/var/snap/microcloud/common/state"
@@ -102,6 +104,20 @@ def lxd(root: Path, directory: str = LXD, addresses: Iterable[str] = ("n1.invali
         local.commit()
     for name in ("server.crt", "server.key", "cluster.crt") if members else ("server.crt", "server.key"):
         write(root, f"{directory}/{name}")
+
+
+def lxd_member(home: Path, addresses: Sequence[str], pair: Pair, trusted: Mapping[str, str]) -> None:
+    """The files of m1, the first of the members m1, m2, ... `trusted`: the fingerprints in its local.db, by name."""
+    lxd(home, "", addresses)
+    with closing(sqlite3.connect(home / "database/local.db")) as local, local:
+        local.execute("UPDATE raft_nodes SET name = 'm' || id, role = 0")
+        local.execute("CREATE TABLE config (key, value)")
+        local.execute("INSERT INTO config VALUES ('cluster.https_address', ?)", addresses[:1])
+        local.execute("CREATE TABLE certificates (name, fingerprint)")
+        local.executemany("INSERT INTO certificates VALUES (?, ?)", trusted.items())
+    for name, source in ("server.crt", pair.cert), ("server.key", pair.key), ("cluster.crt", pair.cert):
+        write(home, name, Path(source).read_text("ascii"))
+    (home / "database/global").mkdir()
 
 
 def juju(root: Path, addresses: Iterable[str], cert: str = "the certificate\n", key: str = "the key\n") -> None:

@@ -1,14 +1,13 @@
 """A machine with a copy of a member's files is not that member."""
 
-import shutil
 import socket
-from pathlib import Path
 
 import pytest
 
 from dqshell.cluster.status.clone import is_clone
+from tests.certificates import Pair
 from tests.cli.program import within
-from tests.config.machines import MICROK8S, write
+from tests.config.machines import lxd_member
 from tests.facts import Facts
 from tests.partitions.sites import CLIENT, PORT, host
 
@@ -18,14 +17,10 @@ pytestmark = pytest.mark.slow
 def test_a_clone_is_reported_and_does_not_drain_the_original(new_site, tmp_path):
     site = new_site(tls=True)
     original = site.by_role()[1]
-    write(tmp_path, f"{MICROK8S}/info.yaml", f"ID: {original.id}\nAddress: {original.address}\n")
-    write(tmp_path, f"{MICROK8S}/cluster.yaml", f"- Address: {original.address}\n")
-    directory = Path(f"{tmp_path}/{MICROK8S}")
-    shutil.copy(site.cert, directory / "cluster.crt")
-    shutil.copy(site.key, directory / "cluster.key")
+    lxd_member(tmp_path / "var/lib/lxd", [original.address], Pair(site.cert, site.key), {})
 
     def run(*words):
-        return within("-C", "microk8s", *words, DQSHELL_ROOT=str(tmp_path))
+        return within("-C", "lxd", "--transport", "tls", *words, LXD_DIR=str(tmp_path / "var/lib/lxd"))
 
     assert run("-e", "CREATE TABLE t (a)").code == 0
     with site.switch.machines[host(original)].entered():
@@ -35,6 +30,10 @@ def test_a_clone_is_reported_and_does_not_drain_the_original(new_site, tmp_path)
     with socket.create_server((CLIENT, PORT)):  # the clone's application may run
         done = run("drain", "--yes", "self")
     assert (done.code, done.stderr) == (2, Facts(original.address, "another machine")), done
+
+    for words in ["health"], ["describe", "self"]:  # on the host of the member's container
+        done = within("-C", "lxd", "--transport", "tls", *words, DQSHELL_ROOT=str(tmp_path))
+        assert done.code == 0, done
 
 
 def test_a_node_behind_nat_is_no_clone(new_site, tmp_path):

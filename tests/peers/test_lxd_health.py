@@ -16,7 +16,7 @@ from tests.cli.test_metrics import samples
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.peers.conftest import demand_lxd
-from tests.peers.test_recovery import LxdMembers, lxc
+from tests.peers.test_recovery import LxdMembers, lxc, lxd_daemon
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 
@@ -165,3 +165,24 @@ def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
     members.restart(2)
     wait_until(lambda: len(members.with_status("Online")) == 3, "the restart has not cured it")
     assert members.is_green()
+
+
+def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(members):
+    home = members.running[2].home
+    assert "server.crt" not in members.dqshell("health", on=2).stdout
+    members.kill(2)
+    for name in "server.crt", "server.key":
+        (home / name).rename(home / f"{name}.old")
+    process = lxd_daemon(members.home, 2)  # it makes new ones, and may never get ready
+    try:
+        wait_until((home / "server.key").exists, "LXD has made no new certificate")
+        wait_until(lambda: "is not a certificate" in members.dqshell("health", on=2).stdout, "it was not noticed")
+        said = members.dqshell("health", on=2).stdout
+        assert said == Facts("server.crt", "m2 is listed with", "back", "systemctl restart lxd")
+    finally:
+        process.kill()
+        process.wait()
+    for name in "server.crt", "server.key":
+        (home / f"{name}.old").rename(home / name)
+    members.start(2)
+    wait_until(lambda: members.dqshell("health", on=2).code == 0, "the old files have not cured it")

@@ -1,0 +1,76 @@
+"""While the cluster tolerates no failure, no running voter is restarted on a guess."""
+
+from dataclasses import replace
+
+import pytest
+
+from dqshell.applications.facts import Heartbeat, Listed, MemberState
+from dqshell.applications.lxd import INCUS
+from dqshell.cluster.status.application_health import judge
+from dqshell.cluster.status.application_members import Membership
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.restart_advice import advise_restart
+from dqshell.driver import STANDBY, VOTER
+from tests.cluster.views import Cluster, voters
+from tests.config import machines
+from tests.facts import Facts
+
+ADVICE = "Restart it."
+
+
+def advice(cluster, number, is_fault_seen=False):
+    node = cluster.nodes[number - 1] if number else None
+    return advise_restart(cluster.view, node, ADVICE, is_fault_seen=is_fault_seen)
+
+
+@pytest.mark.parametrize("number", [1, 2, None])
+def test_a_guess_is_enough_only_while_a_failure_is_tolerated(number):
+    cluster = voters(5)
+    cluster.kill(5)
+    assert advice(cluster, number) == ADVICE
+    cluster.kill(4)
+    assert advice(cluster, number) == Facts("dqshell health", "other machines", "n4.invalid:1", "n5.invalid:1")
+    assert ADVICE not in advice(cluster, number)
+
+
+def test_a_drained_voter_may_go_down():
+    cluster = voters(3)
+    cluster.nodes[2].weight = DRAINED_WEIGHT
+    assert (ADVICE in advice(cluster, 1), advice(cluster, 3)) == (False, ADVICE)
+
+
+def test_a_fault_that_was_seen_or_a_node_that_does_not_help_may_be_restarted():
+    cluster = Cluster(VOTER, VOTER, VOTER, STANDBY)
+    cluster.kill(3)
+    assert advice(cluster, 2, is_fault_seen=True) == Facts("down during the restart", ADVICE)
+    assert [advice(cluster, 3), advice(cluster, 4)] == [ADVICE, ADVICE]
+
+
+def test_a_cluster_that_never_tolerates_a_failure_is_left_a_way_out():
+    for cluster in voters(2), Cluster(VOTER, STANDBY):
+        first, _, rest = advice(cluster, 1).partition(ADVICE)
+        assert (first, rest) == (Facts("dqshell health", "If it finds nothing"), "")
+    assert advice(voters(1), 1) == Facts(ADVICE)
+    assert "other machines" not in advice(voters(1), 1)
+
+
+def test_no_finding_about_heartbeats_restarts_a_voter_beside_a_lost_one(tmp_path):
+    """A follower's full disk stops all writes. So heartbeats look old, and this machine's list is not updated."""
+    cluster = voters(3)
+    machines.lxd(tmp_path, "", ["n1.invalid:1", "n3.invalid:1"])
+    application = replace(INCUS, home=str(tmp_path))
+    state = MemberState(heartbeat=Heartbeat(23.0, 20.0))
+    members = [Listed(f"n{node.id}", node.address, silence=23.0, state=state) for node in cluster.nodes]
+
+    def problems():
+        view = cluster.view
+        view.application = application
+        view.on_this_machine = lambda: cluster.nodes[:1]
+        return judge(view, Membership(application, members=members)).problems
+
+    assert problems() == [Facts("local.db", "Restart one member"), Facts("heartbeats", "restart Incus on n1")]
+    cluster.kill(3)
+    stale_list, _, silent_leader = problems()
+    for problem in stale_list, silent_leader:
+        assert problem == Facts("dqshell health -C incus", "other machines")
+        assert ("restart" in problem.lower(), "likely" in problem) == (False, False)
