@@ -1,4 +1,4 @@
-"""The tables of newer releases are understood, and what is still unknown shows as not checked. SQLite runs the queries."""
+"""The tables of newer releases are understood, and what is still unknown shows as not checked."""
 
 import sqlite3
 from contextlib import closing
@@ -24,7 +24,8 @@ NODES = """
 """
 CONTROLLERS = """
     CREATE TABLE controller_node (controller_id, life_id, dqlite_node_id, dqlite_bind_address);
-    INSERT INTO controller_node VALUES ('0', 0, '1', 'n1.invalid'), ('1', 0, '2', 'n2.invalid'), ('2', 0, '3', 'n3.invalid');
+    INSERT INTO controller_node VALUES
+        ('0', 0, '1', 'n1.invalid'), ('1', 0, '2', 'n2.invalid'), ('2', 0, '3', 'n3.invalid');
 """
 
 

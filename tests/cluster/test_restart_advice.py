@@ -68,7 +68,7 @@ def test_no_finding_about_heartbeats_restarts_a_voter_beside_a_lost_one(tmp_path
         view.on_this_machine = lambda: cluster.nodes[:1]
         return judge(view, Membership(application, members=members)).problems
 
-    assert problems() == [Facts("local.db", "Restart one member"), Facts("heartbeats", "restart Incus on n1")]
+    assert problems() == [Facts("local.db", "Restart one member"), Facts("offline", "restart Incus on n1")]
     cluster.kill(3)
     stale_list, _, silent_leader = problems()
     for problem in stale_list, silent_leader:

@@ -1,4 +1,4 @@
-"""A machine with a member of LXD or Incus, as far as an examination sees it: real nodes, their tables, and its files."""
+"""A machine with a member of LXD or Incus, as an examination sees it: real nodes, their tables, and its files."""
 
 import json
 from pathlib import Path

@@ -32,7 +32,8 @@ def with_incus(sql):
 
 
 def stopped_voter(machine):
-    assert machine.dqshell("-e", "CREATE TABLE books (title)").code == 0
+    machine.sql("CREATE TABLE books (title)")
+    assert machine.health()["state"] == "green"
     machine.cluster.kill(leader_of(machine.cluster) % 3 + 1)
 
 
