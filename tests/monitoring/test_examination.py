@@ -181,3 +181,14 @@ def test_a_report_does_not_repeat_the_commands_of_a_rolling_restart(machine, mon
     assert "hunter2" in machine.dqshell("health").stdout
     report = machine.dqshell("report").stdout
     assert ("rolling-restart" in report, "hunter2" in report) == (True, False)
+
+
+def test_an_anonymous_report_hides_the_directory_and_the_members_in_findings(machine, monkeypatch):
+    replaced_certificate(machine)
+    monkeypatch.chdir(machine.home)
+    node = machine.cluster.nodes[0]
+    write(machine.home, "ann acme/info.yaml", f"ID: {node.id}\nAddress: {node.address}\n")
+    write(machine.home, "ann acme/cluster.yaml", "")
+    report = machine.dqshell("report", "--anonymous", "--directory", "ann acme").stdout
+    assert report == Facts("is empty", "is not a certificate")
+    assert [word for word in ("acme", "m1", "127.0.0.1", machine.home.name) if word in report] == []
