@@ -18,10 +18,10 @@ _PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
 def anonymized(text: str, hosts: Sequence[str], directory: str | None) -> str:
     """Replace each of these hosts by the same name everywhere, and all other addresses and paths by a word.
 
-    `directory` is a path that the pattern for paths may miss, because it is relative, or contains spaces.
+    `directory` is an absolute path that the pattern for paths may miss, because it contains spaces.
     """
-    if directory is not None:
-        text = re.sub(rf"(?<!\S){re.escape(directory)}(?=[/:])", "/PATH", text)
+    if directory:
+        text = text.replace(directory, "/PATH")
     names = {host.lower(): f"host{number}" for number, host in enumerate(hosts, 1)}
     # The longest comes first, because one name may be a part of another.
     for host in sorted(names, key=len, reverse=True):

@@ -55,19 +55,17 @@ class Report:
     def __init__(self, context: Context, directory: str | None) -> None:
         self._context = context
         self._directory = directory
-        # Findings name it in any place of a sentence, where only an absolute path can be told from a word.
-        self._absolute = os.path.abspath(directory) if directory else None
         self._deadline = Deadline(_TIME_LIMIT)
 
     def page(self, anonymous: bool) -> list[str]:
         """The lines of the page. If it is `anonymous`, it has no addresses, names of members, or paths."""
+        if anonymous and self._directory:
+            self._directory = os.path.abspath(self._directory)  # a relative path cannot be told from a word
         lines = [without_keys(line) for line in self._lines()]
         if not anonymous:
             return lines
         hosts = self._hosts()
         directory = _escaped(self._directory.rstrip("/")) if self._directory else None
-        if self._absolute and self._absolute != "/":  # it may contain spaces
-            lines = [line.replace(_escaped(self._absolute), "/PATH") for line in lines]
         return [anonymized(line, hosts, directory) for line in lines]
 
     def _lines(self) -> Lines:
@@ -125,7 +123,7 @@ class Report:
 
     @cached_property
     def _examination(self) -> Examination:
-        scope = Scope(directory=self._absolute, reads_stopped_node=self._is_quick_to_read(), timeout=STEP)
+        scope = Scope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=STEP)
         return Examination(self._context, self._view, gather(self._context, self._view, scope))
 
     def _is_quick_to_read(self) -> bool:

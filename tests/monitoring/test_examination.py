@@ -191,4 +191,5 @@ def test_an_anonymous_report_hides_the_directory_and_the_members_in_findings(mac
     write(machine.home, "ann acme/cluster.yaml", "")
     report = machine.dqshell("report", "--anonymous", "--directory", "ann acme").stdout
     assert report == Facts("is empty", "is not a certificate")
-    assert [word for word in ("acme", "m1", "127.0.0.1", machine.home.name) if word in report] == []
+    hidden = "acme", "m1", "127.0.0.1", machine.home.name
+    assert [line for line in report.splitlines() if any(word in line for word in hidden)] == []
