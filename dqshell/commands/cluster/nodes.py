@@ -56,7 +56,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     # At the prompt, .connect may have left the servers of the settings.
     name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
     try:
-        show(call.console, call.target, watch, exec, name or ",".join(call.target.addresses))
+        show(call, watch, exec, name or ",".join(call.target.addresses))
     except Cancelled:  # the usual way to leave it
         if not call.at_prompt:
             raise
@@ -176,7 +176,7 @@ def health(
       dqshell health -f prometheus
     """
     from ...cluster.leadership.quorum_check import Unproven
-    from ...monitoring import examination, health_check  # the other commands here do without the applications
+    from ...monitoring import health_check, local_causes  # the other commands here do without the applications
 
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
@@ -197,7 +197,7 @@ def health(
     try:
         _, target = call.console, call.target
     except ConfigurationError as error:
-        raise examination.with_local_causes(error, call) from None
+        raise local_causes.with_local_causes(error, call) from None
 
     checked = health_check.check(call, target, request)
     exit_code = checked.exit_code(require_leader)
