@@ -97,7 +97,7 @@ class _Watcher:
         self._target.cluster = target.cluster.copy(same_cluster_only=False)  # a prompt's session must not move with it
         self._console = console
         self._notice = notice
-        self._observer = Observer(self._target, console)
+        self._observer = Observer(self._target, console, with_releases=True)  # asked once for a connection
 
     def glance(self, seconds: float) -> View:
         cluster = self._target.cluster

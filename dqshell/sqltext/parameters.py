@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 
 from .patterns import NO_CODE
@@ -64,6 +64,16 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
                 continue  # an error that the server reports
         highest = max(highest, number)
         yield match, number
+
+
+def with_literals(sql: str, literal: Callable[[int], str]) -> str:
+    """The statement with the text that `literal` gives for the number of each parameter, counted from 0."""
+    parts = []
+    end = 0
+    for match, number in parameters(sql) if parameter_names(sql) else ():
+        parts += [sql[end : match.start()], literal(number - 1)]
+        end = match.end()
+    return " ".join([*parts, sql[end:]])
 
 
 def _names(sql: str) -> Sequence[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 from hypothesis import given
@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 
 from dqshell.driver import Connection
 from dqshell.driver.cost.catalog import one_by_one
-from dqshell.driver.cost.estimate import estimate, huge_work, may_be_huge
+from dqshell.driver.cost.estimate import huge_work, may_be_huge
 from dqshell.driver.cost.table_sizes import table_rows
-from dqshell.errors import ConnectionLost
+from dqshell.errors import ConnectionLost, ProgrammingError
 from dqshell.sqltext.statement import Statement
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 
@@ -165,35 +165,21 @@ def test_huge_work_is_seen(query, sql):
 
 
 @pytest.mark.parametrize("sql", ORDINARY)
-def test_ordinary_work_is_judged_to_be_small(query, sql):
-    assert estimate(query, Statement(sql)).rows < 1e6
+def test_ordinary_work_is_not_huge(query, sql):
     assert huge(query, sql) is None
 
 
 @pytest.mark.parametrize("sql", UNJUDGED)
-def test_some_statements_cannot_be_judged(query, sql):
-    assert estimate(query, Statement(sql)) is None
+def test_what_cannot_be_judged_is_not_asked_about(query, sql):
+    with suppress(ProgrammingError):
+        assert huge(query, sql) is None
 
 
 def test_parameters_count_with_their_values(query):
-    statement = Statement("SELECT * FROM users CROSS JOIN orders WHERE name LIKE :name LIMIT ?")
-    assert estimate(query, statement, ["u%", -1]).is_huge
-    assert not estimate(query, statement, ["u%", 5]).is_huge
-    assert not estimate(query, statement, ["it's", -1]).is_huge
-
-
-@pytest.mark.parametrize(
-    ("sql", "tables"),
-    [
-        ("SELECT * FROM renamed x", ["Users", "orders"]),
-        ("SELECT count(*) FROM empty a, empty b", ["empty", "empty"]),
-        ("SELECT count(*) FROM empty CROSS JOIN pairs", ["Users", "empty", "orders"]),
-        ("SELECT * FROM empty JOIN users ON id = x", ["empty"]),
-        ("CREATE INDEX i ON big (x)", ["big"]),
-    ],
-)
-def test_scanned_tables_have_their_real_names(query, sql, tables):
-    assert sorted(estimate(query, Statement(sql)).tables) == tables
+    sql = "SELECT * FROM users CROSS JOIN orders WHERE name LIKE :name LIMIT ?"
+    assert huge(query, sql, ["u%", -1])
+    assert not huge(query, sql, ["u%", 5])
+    assert not huge(query, sql, ["it's", -1])
 
 
 def test_sizes_of_tables(query):
@@ -225,9 +211,7 @@ def test_a_large_table_is_not_read_and_a_join_by_its_key_is_not_huge():
         local.executescript(f"CREATE TABLE t (id INTEGER PRIMARY KEY, x); {filling('t', 2_000_000, 'i, i')}")
         thousands = []
         local.set_progress_handler(lambda: thousands.append(1), 1000)
-        statement = Statement("SELECT * FROM t a JOIN t b ON a.x = b.id WHERE a.x > 0 ORDER BY b.x")
-        work = estimate(lambda *request: local.execute(*request).fetchall(), statement)
-    assert (work.rows, work.is_huge) == (4e6, False)
+        assert huge_in(local, "SELECT * FROM t a JOIN t b ON a.x = b.id WHERE a.x > 0 ORDER BY b.x") is None
     assert len(thousands) < 2000  # fewer instructions than the table has rows
 
 
@@ -309,9 +293,10 @@ def test_a_lost_connection_is_not_hidden():
         raise ConnectionLost("gone")
 
     with pytest.raises(ConnectionLost):
-        estimate(query, Statement("SELECT * FROM t"))
+        huge(query, "SELECT * FROM t")
 
 
 @given(st.sampled_from(HUGE + ORDINARY), st.integers(0, 100), st.integers(1, 30))
-def test_a_mistyped_statement_raises_nothing(query, sql, place, length):
-    estimate(query, Statement(sql[:place] + sql[place + length :]))
+def test_a_mistyped_statement_raises_only_the_error_of_the_server(query, sql, place, length):
+    with suppress(ProgrammingError):
+        huge(query, sql[:place] + sql[place + length :])

@@ -74,11 +74,6 @@ class LeadershipRound:
         self._checked_before = set(findings.heard)
         self._latencies: dict[str, float] = {}  # the lowest of all looks; a single one may have been delayed
 
-    @property
-    def voters(self) -> list[str]:
-        """The addresses of the voters at the last look."""
-        return [node.address for node in self._view.voters]
-
     def pass_around(self, wanted: Callable[[], Sequence[str]]) -> None:
         """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
         findings = self.findings

@@ -273,7 +273,7 @@ def in_turn(members: Members) -> list[str]:
 
 
 class Unproven(Findings):
-    """The findings of a check that was withheld, or in which too few voters could take part."""
+    """The findings of a check that was withheld, because it might have harmed the leader."""
 
 
 def check_all(voters: Sequence[str], target: Target, listener: Listener, policy: Policy | None = None) -> Findings:
@@ -283,26 +283,11 @@ def check_all(voters: Sequence[str], target: Target, listener: Listener, policy:
     """
     leadership = LeadershipRound(Findings(), target, listener, policy or Policy())
     leadership.pass_around(lambda: voters)
-    obstacle = _obstacle(leadership, voters)
-    if obstacle:
-        listener.caveat(f"it is not proven that all voters can commit: {obstacle}")
+    if withheld := leadership.withheld:
+        listener.caveat(f"it is not proven that all voters can commit: {withheld.message}. {withheld.advice}")
     if not leadership.is_given_up:
         leadership.end_on_best(voters)
     leadership.note_dead_voters(voters)
-    if obstacle:
+    if withheld:
         return Unproven(**vars(leadership.findings))
     return leadership.findings
-
-
-def _obstacle(leadership: LeadershipRound, voters: Sequence[str]) -> str:
-    """What kept a round among these voters from proving anything, and what to do about it; "" if nothing did."""
-    if withheld := leadership.withheld:
-        return f"{withheld.message}. {withheld.advice}"
-    all_voters = leadership.voters
-    if len(voters) >= majority(len(all_voters)):
-        return ""
-    left_out = [address for address in all_voters if address not in voters]
-    return (
-        f"a majority of them must lead in turn, but {listed(left_out)} cannot. The check leaves out voters that are "
-        "offline, drained, in need of a restart, or not meant to lead."
-    )

@@ -77,9 +77,8 @@ class Observer:
         """
         network = self._target.network
         timeout = min(network.timeout, _STEP, seconds)
-        view = ask_nodes(
-            [*self._members, *self._target.addresses], network, timeout, {}, wait_rule, self._target.cluster
-        )
+        addresses = [*self._members, *self._target.addresses]
+        view = ask_nodes(addresses, network, timeout, {}, wait_rule, self._target.cluster, self._with_releases)
         if view.leader is not None:
             self._members = [node.address for node in view.nodes if node.role is not None]
         forget_connections(network, but=[node.address for node in view.nodes])

@@ -127,10 +127,12 @@ def ask_nodes(
     silence: Silence,
     wait_rule: WaitRule | None,
     cluster: KnownCluster | None = None,
+    with_releases: bool = False,
 ) -> View:
     """As `look`, but without what the network knows: its application, its tunnels, and remembered members."""
     addresses = list(addresses)
-    view, _ = _Round(cluster or KnownCluster(addresses), network, timeout, silence, wait_rule).view(addresses)
+    cluster = cluster or KnownCluster(addresses)
+    view, _ = _Round(cluster, network, timeout, silence, wait_rule, with_releases).view(addresses)
     return view
 
 

@@ -152,9 +152,10 @@ def health(
 
     A voter counts as online if it follows the leader. It may still lag behind, or be unable to connect to the other
     voters. Only the quorum check of `--prove` finds that. The check pauses writes briefly, rolls back open
-    transactions, and may leave another voter as the leader. If it cannot be made safely, or if fewer than a majority
-    of the voters may lead, a healthy cluster gets the exit code 7. On dqlite 1.18.2, the check needs the write lock of
-    a database, so name one if none is configured.
+    transactions, and may leave another voter as the leader. If it cannot be made safely, a healthy cluster gets the
+    exit code 7. On dqlite 1.18.2, the check needs the write lock of a database, so name one if none is configured.
+
+    The configured database is read, too, to find an unfinished restore.
 
     With -C, or with the DATABASE of an application such as LXD, the application's own tables are checked, too: its list
     of members, members that are offline or evacuated, unfinished upgrades, and certificates. For Kubernetes, it finds a

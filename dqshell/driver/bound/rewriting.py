@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...sqltext.definition import after_keyword
-from ...sqltext.parameters import parameter_names, parameters
+from ...sqltext.parameters import with_literals
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.schema import ForeignKey, SchemaObject
 from ...sqltext.statement import Statement
@@ -19,15 +19,7 @@ _UNKNOWN_VALUE = "abs(0)"  # SQLite can search an index for it, but cannot concl
 
 def with_values(statement: Statement, params: Sequence[Value]) -> Statement:
     """The statement without parameters, so that any part of it can be sent alone."""
-    sql = statement.sql
-    if not parameter_names(sql):
-        return statement
-    parts = []
-    end = 0
-    for match, number in parameters(sql):
-        parts += [sql[end : match.start()], _literal(params[number - 1] if number <= len(params) else None)]
-        end = match.end()
-    return Statement(" ".join([*parts, sql[end:]]))
+    return Statement(with_literals(statement.sql, lambda at: _literal(params[at] if at < len(params) else None)))
 
 
 def _literal(value: Value) -> str:

@@ -1,4 +1,4 @@
-"""Look up the tables, views and triggers that a statement names, with one round trip for each level of views."""
+"""Look up the tables and views that a statement names, with one round trip for each level of views."""
 
 from __future__ import annotations
 
@@ -52,13 +52,6 @@ class Catalog:
         self._asked = set(_SCHEMA_TABLES)
         self._schemas = sorted(map(fold, schemas), key=lambda name: name != "temp")  # as SQLite searches them
         self._objects: dict[tuple[str, str], StoredTable | str] = {}  # for a view, its SQL
-        self._triggers: list[tuple[str, str]] = []
-
-    @classmethod
-    def of_all_schemas(cls, query: Query) -> Catalog:
-        """For a caller that does not know the schemas, and sends one query at a time."""
-        schemas = [name for (name,) in query("SELECT name FROM pragma_database_list", [])]
-        return cls(one_by_one(query), schemas)
 
     def table(self, schema: str, name: str) -> StoredTable | None:
         if name in _SCHEMA_TABLES:
@@ -70,11 +63,6 @@ class Catalog:
         """The CREATE statement of a view; "" if there is none."""
         found = self._find(schema, name)
         return found if isinstance(found, str) else ""
-
-    def triggers(self, table: str) -> list[str]:
-        """The CREATE statements of the triggers on a table or view."""
-        self._load([table])
-        return [sql for name, sql in self._triggers if name == table]
 
     def load_tables_of(self, sql: str) -> None:
         """Look up all that this SQL reads, also through views."""
@@ -98,9 +86,7 @@ class Catalog:
 
     def _keep(self, schema: str, rows: Sequence[Sequence[Any]]) -> None:
         for (kind, name, sql), group in groupby(rows, lambda row: tuple(row[:3])):
-            if kind == "trigger":
-                self._triggers.append((fold(name), sql))
-            elif kind == "view":
+            if kind == "view":
                 self._objects[schema, fold(name)] = sql
             elif columns := [row[3:] for row in group if row[3] is not None]:
                 self._objects[schema, fold(name)] = _stored_table(schema, name, columns)
@@ -125,4 +111,4 @@ def _listing(schema: str, names: Sequence[str]) -> str:
         FROM {quoted(schema)}.sqlite_master AS s
         LEFT JOIN pragma_table_xinfo({arguments}) AS c ON c.hidden <> 2
         LEFT JOIN pragma_index_xinfo({arguments}) AS k ON c.pk AND k.seqno = c.pk - 1
-        WHERE s.type <> 'index' AND s.tbl_name COLLATE NOCASE IN ({", ".join(map(text_literal, names))})"""
+        WHERE s.type IN ('table', 'view') AND s.tbl_name COLLATE NOCASE IN ({", ".join(map(text_literal, names))})"""

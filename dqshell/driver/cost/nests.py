@@ -15,7 +15,6 @@ from .outline import Outline, Select, Source
 from .plan import Step
 from .samples import Samples
 
-SLOW_PRAGMAS = frozenset("foreign_key_check incremental_vacuum integrity_check optimize quick_check".split())
 _SMALL_TABLES = frozenset("json_each json_tree jsonb_each jsonb_tree sqlite_temp_master sqlite_temp_schema".split())
 _CONSTANT_ROWS = re.compile(r"SCAN (?:CONSTANT ROW|(\d+)(?: CONSTANT ROWS?|-ROW VALUES CLAUSE))")
 _MOST = 1e30  # rows; keeps products finite
@@ -58,13 +57,9 @@ class _Nest:
 
 
 class Nests:
-    """Works out the cost of a plan. Without `samples`, that is an upper bound.
-
-    is_complete  whether all parts could be judged; the others count as one row
-    """
+    """Works out the cost of a plan. Without `samples`, that is an upper bound. What cannot be judged is one row."""
 
     def __init__(self, plan: Step, outline: Outline, sizes: dict[StoredTable, int], samples: Samples | None) -> None:
-        self.is_complete = True
         self._outline = outline
         self._sizes = sizes
         self._samples = samples
@@ -90,7 +85,6 @@ class Nests:
         limits = [each.select.limit for each in self._outline.sources.values() if each.select.label == parent.label]
         rounds = min([wanted, *limits])
         if rounds == inf:
-            self.is_complete = False
             rounds = 1
         work = Work(result=rounds)
         for step in parent.steps:
@@ -203,10 +197,7 @@ class Nests:
             rows = self._made[label].result
             return self._searched(step, label, context) if step.terms and self._samples else rows
         name = source.name if source else ""
-        if name in _SMALL_TABLES or (name.startswith("pragma_") and name.removeprefix("pragma_") not in SLOW_PRAGMAS):
-            return GUESS
-        self.is_complete = False
-        return 1
+        return GUESS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
 
     def _searched(self, step: Step, label: str, context: Context) -> float:
         """The rows of a subquery that have one value. Unless its columns are a table's, they are taken for a key."""

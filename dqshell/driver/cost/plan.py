@@ -50,11 +50,6 @@ class Step:
         matches = map(_TERM.fullmatch, listed[1].split(" AND ") if listed else [])
         return [(fold(match[1]), match[2]) for match in matches if match]
 
-    @property
-    def scans(self) -> bool:
-        """Whether the loop reads all rows or a range of them, and not only those with some value."""
-        return not self.branches and all(operator != "=" for _, operator in self.terms)
-
     def says(self, words: str) -> bool:
         return f" {words} " in f" {self.text} "
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...sqltext.quoting import fold, text_literal
 from ...sqltext.schema import Query
-from .catalog import Catalog, StoredTable
+from .catalog import Catalog, StoredTable, one_by_one
 
 COUNTED = 100_000  # rows; to count them takes a few milliseconds
 _COUNTED_IN_DOUBT = 2_000_000  # where the rowids do not tell the size
@@ -13,7 +13,8 @@ _ROWS_IN_A_PAGE = 600  # at most
 
 def table_rows(query: Query, table: str) -> int:
     """The number of rows, which is approximate for a large table; 0 if no stored table has this name."""
-    found = Catalog.of_all_schemas(query).table("", fold(table))
+    schemas = [name for (name,) in query("SELECT name FROM pragma_database_list", [])]
+    found = Catalog(one_by_one(query), schemas).table("", fold(table))
     return int(query(sizing(found), [])[0][0]) if found else 0
 
 

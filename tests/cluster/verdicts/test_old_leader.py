@@ -114,12 +114,11 @@ def test_health_still_reports_if_it_cannot_prove(scene, form):
     assert (done.code, done.stdout) == (7, Facts("green" if form == "json" else "dqlite_healthy"))
 
 
-@pytest.mark.parametrize(("never_lead", "code"), [([N2], 0), ([N2, N3], 7)])
-def test_health_proves_nothing_unless_a_majority_may_lead(scene, never_lead, code, tmp_path):
+def test_health_names_the_voters_that_the_user_keeps_out_of_the_check(scene, tmp_path):
     scene.know("db")
-    (tmp_path / "config.toml").write_text(f"[clusters.prod]\nnever_lead = {never_lead}\n")
+    (tmp_path / "config.toml").write_text(f"[clusters.prod]\nnever_lead = {[N2, N3]}\n")
     done = scene.program("-C", "prod", "health", "--prove", "--yes", DQSHELL_CONFIG=str(tmp_path / "config.toml"))
-    assert (done.code, "not proven" in done.stderr) == (code, code == 7), done
+    assert (done.code, done.stdout) == (0, Facts(f"whether {N2} can commit", f"whether {N3} can commit")), done
 
 
 @pytest.mark.parametrize("words", [["remove", N3], ["assign", N3, "spare"], ["rolling-restart", N3]])
