@@ -36,11 +36,25 @@ def check_each_voter(cluster, sql, row):
 
 
 @pytest.mark.servers(before="1.18.3")
-def test_a_join_without_its_condition_blocks_one_voter(fresh_cluster):
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT count(*) FROM t a, t b, t c",
+        "SELECT count(*) FROM parent, json_each(ids) a, json_each(ids) b, json_each(ids) c",
+        "DELETE FROM parent WHERE id = 1",
+    ],
+)
+def test_a_runaway_statement_blocks_one_voter(fresh_cluster, sql):
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     execute(cluster, f"CREATE TABLE t AS {NUMBERS} SELECT n FROM c")
+    execute(cluster, "CREATE TABLE parent (id INTEGER PRIMARY KEY, ids)")
+    execute(cluster, "CREATE TABLE child (id INTEGER PRIMARY KEY, parent REFERENCES parent ON DELETE CASCADE)")
+    execute(cluster, "CREATE TABLE grandchild (child REFERENCES child ON DELETE CASCADE)")
+    execute(cluster, "INSERT INTO parent SELECT 1, json_group_array(n) FROM t")
+    execute(cluster, "INSERT INTO child (parent) SELECT 1 FROM t a, t b WHERE b.n <= 12")
+    execute(cluster, "INSERT INTO grandchild SELECT id FROM child")
     servers = "-s", ",".join(cluster.addresses)
-    done = dqshell(*servers, "--timeout", "2", "app", "SELECT count(*) FROM t a, t b, t c")
+    done = dqshell(*servers, "--timeout", "2", "--yes", "--exactly-once", "app", sql)
     [blocked] = [node for node in cluster.nodes if done.stderr == Facts(f"may have stopped {node.address}", "kill")]
     assert done.code == 4, done
     assert dqshell(*servers, "app", "INSERT INTO t VALUES (0)").code == 0

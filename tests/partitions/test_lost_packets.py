@@ -98,6 +98,18 @@ def test_a_write_of_unknown_outcome_is_not_delivered_afterwards(one: Site, end: 
     assert judged(one, "SELECT n FROM t") == [(0,), (1,)]
 
 
+@pytest.mark.usefixtures("trusting")
+def test_a_query_that_its_node_never_acknowledged_goes_on_although_it_has_no_bound(site: Site) -> None:
+    leader = prepared(site).by_role()[0]
+    limits = Limits(step=5.0, statement=SOON)  # so that another node leads before the connection is given up
+    with Session(site.addresses, DB, limits=limits, network=site.network, create=True) as session:
+        session.run("SELECT 1").fetchall()
+        site.deafen(leader)
+        site.cut_client(leader)
+        recursive = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 9) SELECT max(n) FROM c"
+        assert session.run(recursive).fetchall() == [(9,)]
+
+
 def test_after_the_advised_transfer_a_write_in_a_proxy_is_refused(site: Site) -> None:
     leader = prepared(site).by_role()[0]
     with site.as_referee(), site.network.connect(leader.address) as proxy:
