@@ -88,7 +88,7 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy]) -> _Copy:
 
 def _look_at_file(console: Console, path: str) -> None:
     if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
-        console.notice(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
+        console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
     try:
         with unpacked(path, console.progress) as plain:
             _warn_unless_restorable(console, plain, path)
