@@ -6,6 +6,7 @@ That is a program made with go-dqlite's `app` (k8s-dqlite pkg/server). It has no
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from ..config.profiles import demand
 from ..config.schema import Setting
@@ -35,6 +36,18 @@ class Kubernetes(Application):
         demand(nodes, cert, key)
         return {"servers": f"file://{nodes}", "cert": cert, "key": key}
 
+    def service(self, directory: str) -> Service:
+        """Only k8s-dqlite is restarted. A stop takes in the whole snap, as the distribution's own recovery does."""
+        return replace(
+            self._whole_snap(),
+            restart=Service.snap(self.control_plane[0]).restart,
+            restart_effect="Pods keep running, but the machine's API server fails until the node is back.",
+        )
+
+    def _whole_snap(self) -> Service:
+        """The commands that start and stop all of its services."""
+        raise NotImplementedError
+
     def restart_watch_command(self) -> str:
         """The command that cures a stalled watch on one node. Restarting only the API server is not always enough."""
         return " && ".join(Service.snap(name).restart for name in self.control_plane)
@@ -55,9 +68,9 @@ class _MicroK8s(Kubernetes):
         elsewhere="the contents of volumes and images",
     )
 
-    def service(self, directory: str) -> Service:
+    def _whole_snap(self) -> Service:
         start, stop = tool_command("microk8s", "start"), tool_command("microk8s", "stop")
-        return Service(start, stop, f"{stop}; {start}")
+        return Service(start, stop, stop_effect="The stop ends all pods on the machine.")
 
     def add_command(self) -> str:
         return tool_command("microk8s", "add-node")
@@ -80,8 +93,9 @@ class _Canonical(Kubernetes):
     def folder(self) -> str:
         return "k8s-dqlite"
 
-    def service(self, directory: str) -> Service:
-        return Service.snap("k8s")
+    def _whole_snap(self) -> Service:
+        effect = "The stop also ends the kubelet and the API server on the machine, so nothing looks after its pods."
+        return replace(Service.snap("k8s"), stop_effect=effect)
 
     def add_command(self) -> str:
         return tool_command("k8s", "get-join-token")

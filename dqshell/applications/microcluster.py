@@ -109,7 +109,11 @@ class Microcluster(Application):
     def service(self, directory: str) -> Service:
         if not self.name:  # we do not know which application it is
             return Service()
-        return Service.snap(self.tool)
+        return Service.snap(self._daemon())
+
+    def _daemon(self) -> str:
+        """The snap's service with the node. Its other services are the workloads, such as OSDs or a switch."""
+        return f"{self.name}.daemon"
 
     def add_command(self) -> str:
         return tool_command(self.tool, "cluster", "add", "NAME")
@@ -225,6 +229,9 @@ class _MicroCloud(Microcluster):
 
 
 class _K8sd(Microcluster):
+    def _daemon(self) -> str:
+        return "k8s.k8sd"
+
     def add_command(self) -> str:
         return tool_command("k8s", "get-join-token", "NAME")
 

@@ -1,32 +1,101 @@
-"""Know the commands that start, stop and restart an application's node, as a snap or as a unit of systemd."""
+"""Know the commands that start, stop and restart an application's node, as a snap or as a unit of systemd.
+
+Each touches as little as it can beside the node, and ends soon also if the cluster has no quorum.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import shlex
+from dataclasses import dataclass, replace
 
-from ..system.shell_command import shell_command
+from ..system.shell_command import shell_command, tool_command
+
+GRACE_SECONDS = 20  # for LXD or Incus to stop by itself, before it is killed
+_READY_SECONDS = 600  # for LXD to be ready again; Debian's unit allows as much
 
 
 @dataclass(frozen=True)
 class Service:
-    """The commands that start, stop and restart an application on one machine; "" if unknown."""
+    """The commands that start, stop and restart an application on one machine; "" if unknown.
+
+    Each can be a part of a line with `&&`. Print the effect of a stop or a restart with it: that is a sentence about
+    what else is interrupted, or "" if nothing is.
+    """
 
     start: str = ""
     stop: str = ""
     restart: str = ""
+    stop_effect: str = ""
+    restart_effect: str = ""
+    # Where `start` or `restart` returns before the application is ready, these wait for that. See `with_quorum`.
+    waiting_start: str = ""
+    waiting_restart: str = ""
 
     @classmethod
     def snap(cls, name: str) -> Service:
-        """The commands for an application that is installed as this snap."""
+        """The commands for a snap, or for one of its services, which is named as in `microceph.daemon`."""
         return cls(*(shell_command("snap", verb, name) for verb in ("start", "stop", "restart")))
+
+    def with_quorum(self) -> Service:
+        """The commands for a node that will find a quorum. They hurry nothing, and return when it is ready."""
+        service = replace(self, start=self.waiting_start or self.start)
+        if self.waiting_restart:
+            return replace(service, restart=self.waiting_restart, restart_effect="")
+        return service
+
+    def stop_advice(self, lead: str) -> str:
+        """The effect of a stop, and then the command after words such as "Here, run"; "" if it is unknown."""
+        return _advice(self.stop_effect, lead, self.stop)
+
+    def restart_advice(self, lead: str) -> str:
+        """The same for a restart."""
+        return _advice(self.restart_effect, lead, self.restart)
+
+
+def _advice(effect: str, lead: str, command: str) -> str:
+    return f"{effect} {lead}: {command}".lstrip() if command else ""
 
 
 def lxd_service(name: str, directory: str) -> Service:
     """The commands for LXD or Incus, which keeps its files in this directory."""
-    if "/snap/" in directory:
-        return Service.snap(name)
+    return _lxd_snap(name) if "/snap/" in directory else _lxd_unit(name)
+
+
+def _lxd_snap(name: str) -> Service:
+    """A plain restart of the snap would shut down the instances. A reload only sends a signal to the daemon."""
+    reload = shell_command("snap", "restart", "--reload", name)
+    wait = tool_command(name, "waitready", f"--timeout={_READY_SECONDS}")
+    return replace(
+        Service.snap(name),
+        restart=reload,
+        waiting_restart=f"{reload} && {wait}",
+        stop_effect="The stop shuts down all instances on the machine, and waits up to 9 minutes for them.",
+    )
+
+
+def _lxd_unit(name: str) -> Service:
+    """The plain commands of systemctl fail on these units in four ways.
+
+    - If the daemon exits during its start, the unit waits ten minutes for it to be ready. `start` only joins that
+      wait, whereas `restart` ends it, and also starts a unit that is stopped.
+    - A start returns only when the daemon has found a quorum, for which the user may have to start another machine.
+    - Without a quorum, the daemon does not end on SIGTERM, and the unit of Incus gives it 330 seconds. Only the main
+      process may be killed, because virtual machines and DHCP servers are in the same unit.
+    - The socket must stop, too, or it starts the daemon again. But incus-startup and lxd-containers require the socket,
+      and shut down all instances when they are stopped with it.
+    """
+    restart = ("systemctl", "restart", name)
+    start = (*restart, "--no-block")
+    ask = ("timeout", str(GRACE_SECONDS), "systemctl", "stop", f"{name}.socket", name, "--job-mode=ignore-requirements")
+    kill = ("systemctl", "kill", "--kill-who=main", "-s", "KILL", name)  # systemd before 252 lacks --kill-whom
+    stop = f"{shlex.join(ask)} || {shlex.join(kill)}"
+    effect = f"Instances keep running, but the daemon is killed if it needs more than {GRACE_SECONDS} s to stop."
     return Service(
-        start=shell_command("systemctl", "start", name),
-        stop=shell_command("systemctl", "stop", f"{name}.socket", name),  # the socket would start it again
-        restart=shell_command("systemctl", "restart", name),
+        start=shell_command(*start),
+        stop=shell_command("sh", "-c", stop),
+        restart=shell_command("sh", "-c", f"{stop}; {shlex.join(start)}"),
+        stop_effect=effect,
+        restart_effect=effect,
+        waiting_start=shell_command(*restart),
+        waiting_restart=shell_command(*restart),
     )

@@ -95,8 +95,8 @@ def _by_fingerprint(members: Sequence[Listed]) -> dict[str, str]:
 
 def _how_to_get_trusted(view: View, application: Application, name: str, address: str) -> str:
     cure = f"Put the listed certificate and its key back, from a backup, and restart {application.title}"
-    if restart := application.service(application.home).restart:
-        cure += f". For that, on this machine run: {restart}"
+    if restart := application.service(application.home).restart_advice("For the restart, on this machine run"):
+        cure += f". {restart}"
     node = next((node for node in view.nodes if address in (node.address, node.listed_as)), None)
     if node is not None and view.leader_is_confirmed:  # otherwise, this machine cannot tell what a restart costs
         cure = advise_restart(view, node, cure, is_fault_seen=True)

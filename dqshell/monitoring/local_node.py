@@ -58,6 +58,14 @@ def _directory_of_application(view: View) -> str:
     return application.data_directory(application.home) if application is not None and application.home else ""
 
 
+def _how_to_restart(view: View, directory: str) -> str:
+    """The sentences with the command; "" unless the directory is that of the selected application."""
+    application = view.application
+    if application is None or directory != _directory_of_application(view):
+        return ""
+    return application.service(directory).restart_advice("For the restart, on this machine run")
+
+
 def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, is_named: bool) -> None:
     owner = owner_at(directory)
     node = next((one for one in view.nodes if owner.address in (one.address, one.listed_as)), None)
@@ -93,7 +101,8 @@ def _add_faults(
     findings: HealthFindings, view: View, node: Node | None, owner: Owner, directory: str, is_inspected: bool
 ) -> None:
     subject = _subject(owner, directory)
-    faults = list(disk_faults(directory, with_space=not is_inspected))
+    restart = _how_to_restart(view, directory)
+    faults = [f"{fault} {restart}".rstrip() for fault in disk_faults(directory, with_space=not is_inspected)]
     if node is not None and node.is_online:
         faults += _join_faults(view, node, owner, directory)
     findings.problems += [f"{subject} {fault}" for fault in faults]
@@ -125,7 +134,7 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
         cure = _how_to_make_way(view, node)
         yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}. {cure}"
     elif age > _JOINING:
-        cure = f"On this machine, delete {path}, and restart the node."
+        cure = f"On this machine, delete {path}, and restart the node. {_how_to_restart(view, directory)}".rstrip()
         yield f"is a member, but still tries to join. {advise_restart(view, node, cure, is_fault_seen=True)}"
 
 

@@ -136,11 +136,13 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
         application.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
         service.start,
     ]
+    effect = ""
     if inspection.running:
         steps.insert(0, service.stop)
+        effect = service.stop_effect
     commands = " && ".join(step for step in steps if step)
     if service.start:
-        return f"Do that on this machine. Run: {commands}"
+        return f"Do that on this machine. {effect}".rstrip() + f" Run: {commands}"
     return f"Keep it stopped, and start it after these commands on this machine. Run: {commands}"
 
 
@@ -163,7 +165,8 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     first = "Or, if most voters have kept their addresses, start those, and run this check again."
     objection, instead = application.move_objection(())
     if objection:
-        return f"{first} Otherwise, stop all members. {instead}"
+        stop = application.service(inspection.place.path).stop_advice("To stop a member, run on its machine")
+        return f"{first} Otherwise, stop all members. {instead} {stop}".rstrip()
     if command := application.recover_command(inspection.place.path):
         return f"{first} Otherwise, stop all members, and run this only on the one with the newest data: {command}"
     members = inspection.directory.members
@@ -185,9 +188,12 @@ def _process_advice(inspection: Inspection, application: Application, view: View
         return f"is {state}, and no fault was found in its log. First find out why the others reject this machine."
     if inspection.running and address in absent.unusable:
         return f"is running ({inspection.reason}), but cannot be asked. Check the certificates, and see its log."
+    if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
+        ask = shell_command("dqshell", "health", "-s", address)
+        return f"is running, but was not asked, because the servers do not name that address. Here, run: {ask}"
     if inspection.running:
-        restart = _ending_with(service.restart)
-        return f"is running ({inspection.reason}), and its files show no fault. See its log, or restart it{restart}"
+        advice = f"See its log, or restart it. {service.restart_advice('For the restart, run')}"
+        return f"is running ({inspection.reason}), and its files show no fault. {advice}".rstrip()
     if taken := why_running(inspection.place.path, [address]):
         return (
             f"may be unable to use its port: {taken}. To see which program has it, run: {shell_command('ss', '-ltnp')}"

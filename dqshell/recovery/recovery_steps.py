@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 
 from ..applications import PLAIN
+from ..applications.services import Service
 from ..system.shell_command import shell_command
 from ..wording import listed, plural
 from .app_files import address_line
@@ -21,7 +22,7 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
         return
     yield from _before_the_start(recovery)
     root = recovery.machine.root if recovery.machine else ""
-    yield from _starting(recovery, recovery.application.service(root or recovery.target.path).start)
+    yield from _starting(recovery, recovery.application.service(root or recovery.target.path))
     yield from _about_the_lost(recovery)
     yield from recovery.application.steps_for_lost(recovery.for_the_application)
     yield from _growing(recovery)
@@ -41,7 +42,7 @@ def _steps_of_a_drill(recovery: Recovery) -> Iterator[str]:
     )
     if recovery.machine and recovery.machine.files:
         yield f"If it needs the member's other files, unpack {os.path.join(recovery.target.shown, MEMBER)} there."
-    yield from _starting(recovery, "")
+    yield from _starting(recovery, Service())
     yield "After the drill, stop what you have started. Never add it to the other cluster."
 
 
@@ -88,10 +89,12 @@ def _own_copies(recovery: Recovery, root: str) -> Iterator[str]:
         yield f"Make sure that {root} has the member's former {listed(recovery.lacks)}."
 
 
-def _starting(recovery: Recovery, command: str) -> Iterator[str]:
+def _starting(recovery: Recovery, service: Service) -> Iterator[str]:
     target, recovered = recovery.target, recovery.for_the_application
     first, *others = recovery.kept
     named = recovered.named
+    # It is its own quorum, and the next steps need it. But a wait for a node that fails would last ten minutes.
+    command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
     how_to_start = f": {command}" if command else ""
     if recovery.obstacles:
         yield f"Start {named(first)}{how_to_start}. It may abort, at once or later, because {recovery.obstacles[0]}."

@@ -42,7 +42,7 @@ def two_clusters(inspection: Inspection, application: Application, view: View, s
     return [
         f"there are two clusters: {subject} {how}, but {listed(others)} {plural(len(others), 'is', 'are')} another "
         f"one, with a leader. {_writes(inspection.directory)} They cannot be merged, so keep one. "
-        f"Until then, {_keep_stopped(inspection, application)}. {_how_to_save(inspection, application)}",
+        f"Until then, {_keep_stopped(inspection, application)} {_how_to_save(inspection, application)}",
         _how_to_keep_this_node(inspection, application, others),
         _how_to_keep_the_others(inspection, application, view, others),
     ]
@@ -76,9 +76,10 @@ def _transactions_after(directory: DataDirectory, index: int) -> Counter[str]:
 
 
 def _keep_stopped(inspection: Inspection, application: Application) -> str:
-    stop = application.service(inspection.place.path).stop
-    how_to_stop = f", with `{stop}` on this machine" if stop else ""
-    return f"keep this node stopped{how_to_stop}, because the other leader would crash it or overwrite its data"
+    service = application.service(inspection.place.path)
+    how_to_stop = f", with `{service.stop}` on this machine" if service.stop else ""
+    reason = "because the other leader would crash it or overwrite its data"
+    return f"keep this node stopped{how_to_stop}, {reason}. {service.stop_effect}".rstrip()
 
 
 def _how_to_save(inspection: Inspection, application: Application) -> str:
@@ -96,8 +97,9 @@ def _how_to_keep_this_node(inspection: Inspection, application: Application, oth
     start = f" with `{service.start}`" if service.start else ""
     return (
         f"to keep the cluster of this node: stop {listed(others)}{stop}, each on its machine, and move the data "
-        f"directory away there. Then start this node on this machine{start}, and let the others join as new members."
-    )
+        f"directory away there. Then start this node on this machine{start}, and let the others join as new members. "
+        f"{service.stop_effect}"
+    ).rstrip()
 
 
 def _how_to_keep_the_others(inspection: Inspection, application: Application, view: View, others: Sequence[str]) -> str:

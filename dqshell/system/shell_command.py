@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from ..errors.base import LateAdvice
 
 # The other programs that we suggest, by who must run them if dqshell has needed sudo. See also `tool_command`.
-_NEED_ROOT = ("apt-get", "chown", "journalctl", "snap", "ss", "systemctl")
+_NEED_ROOT = ("apt-get", "chown", "journalctl", "sh", "snap", "ss", "systemctl")
 _USE_OUR_FILES = ("chmod", "cp", "find", "mkdir", "mv", "openssl", "rm", "sqlite3", "tar", "truncate")
 _USE_OWN_LOGIN = ("kubectl", "scp", "ssh")  # root lacks the user's credentials
 PROGRAMS = (*_NEED_ROOT, *_USE_OUR_FILES, *_USE_OWN_LOGIN)

@@ -100,8 +100,11 @@ def test_the_search_finds_such_commands(source: str) -> None:
 def test_all_commands_of_an_application_get_sudo(application: applications.Application) -> None:
     with GIVEN:
         GIVEN.sudo = lambda: Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))
-        commands = [line for home in application.directories for line in vars(application.service(home)).values()]
+        services = [application.service(home) for home in application.directories]
+        services += [service.with_quorum() for service in services]
+        commands = [line for service in services for line in (service.start, service.stop, service.restart)]
         commands += [application.add_command(), application.restore_command("m1"), application.recover_command("")]
         commands.append(application.remove_command("m1", "m1.invalid:1", is_lost=True))
     for command in filter(None, commands):
-        assert all(part.startswith(("sudo ", "juju ")) for part in re.split("; | && ", command)), command
+        parts = re.split("; | && ", re.sub("'.*'", "", command))  # what is quoted runs in the shell that sudo starts
+        assert all(part.startswith(("sudo ", "juju ")) for part in parts), command

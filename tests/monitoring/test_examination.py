@@ -113,7 +113,7 @@ def test_all_five_agree(machine, kind):
     assert summary.startswith(f"**{found['state']}:")
     labels = {"problems": "problem", "warnings": "warning", "unchecked": "not checked"}
     expected = [f"- {labels[key]}: {markdown_cell(' '.join(text.split()))}" for key in labels for text in found[key]]
-    assert remarks == expected
+    assert [remark for remark in remarks if not remark.startswith("- hint: ")] == expected  # JSON has no hint
 
     *_, of_doctor = json.loads(machine.dqshell("doctor", "-f", "json").stdout)
     assert of_doctor["state"] == ("ok" if found["state"] == "green" else "warning")
@@ -134,6 +134,7 @@ def test_a_restore_may_block_writes_and_the_advised_command_tells(machine):
         done = machine.dqshell(*words)
     assert (done.code, done.stdout) == (6, Facts("has blocked all writes", "unfinished restore")), done
     assert "whether the restore blocks" not in done.stdout
+    assert "`dqshell transfer --away-from " in done.stdout or "Do not transfer" in done.stdout
 
 
 @pytest.fixture

@@ -105,12 +105,12 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     segment = min((first.home / "database/global").glob("0*-0*"), key=lambda path: path.name)
     segment.write_bytes(segment.read_bytes()[:-16] + b"\xff" * 16)
     wait_until(lambda: "from the others" in members.dqshell("health").stdout, "no cure for the damage")
-    members.follow(members.problem("from the others").removesuffix(" && systemctl start lxd"))
+    members.follow(members.problem("from the others").removesuffix(" && systemctl restart lxd --no-block"))
     first = members.start(1)
     wait_until(members.is_green, "it is no voter again")
 
     members.kill(3)
-    assert "Start it: systemctl start lxd" in members.problem("of this machine", on=3)
+    assert "Start it: systemctl restart lxd --no-block" in members.problem("of this machine", on=3)
     members.sql("UPDATE nodes SET schema = schema - 1 WHERE name = 'm3'")
     members.follow(members.problem("upgrade is half done: m3"))
     assert "upgrade" not in members.dqshell("health").stdout

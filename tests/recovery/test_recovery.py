@@ -99,7 +99,7 @@ def test_lxd_has_its_own_names_and_no_new_addresses(tmp_path: Path) -> None:
     assert moved.code == 7
     assert "lxd cluster edit" in moved.stderr
     done = within(*words, "--yes")
-    assert "1. Start n1.invalid:9 (one): systemctl start lxd. " in done.stdout
+    assert "1. Start n1.invalid:9 (one): systemctl restart lxd --no-block. " in done.stdout
     assert "adds the lost member again: lxc cluster remove --force --yes two\n" in done.stdout
 
 
@@ -136,7 +136,7 @@ def test_what_the_user_names_counts_for_a_copy(tmp_path: Path) -> None:
     for name, tool in ("incus", "incus"), ("lxd", "lxc"):
         directory = lxd_member(tmp_path, f"copy-{tool}/database/global")
         done = within("-C", name, "recover", str(directory), "--keep", "1", "--yes")
-        assert f"systemctl start {name}. " in done.stdout
+        assert f"systemctl restart {name}. " in done.stdout
         assert f" {tool} cluster remove --force --yes two\n" in done.stdout
         assert f"put it back on n1.invalid:9 (one) as database in /var/lib/{name}" in done.stdout
 

@@ -18,6 +18,7 @@ from ...driver.routing.databases import look_up
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Busy, DatabaseError, NoLeader, Refused
 from ...system.log import Logger
+from ...system.shell_command import shell_command
 from ..planning.known_databases import has_database
 from ..status.node import View
 from ..status.target import Target
@@ -93,7 +94,8 @@ def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, 
             f"{problem}, and may hide rows that are committed. End it, or restart {leader}. Do not transfer the "
             "leadership: on dqlite 1.18.2, that may crash the node"
         )
-    problem += ". End it, or transfer the leadership: that rolls it back"
+    transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
+    problem += f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"
     if kind.may(HANGS_ON_CUT_RESULTS):
         problem += f". If its client is gone, restart {leader} before it leads again"
     return problem

@@ -4,7 +4,7 @@ certificates."""
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ...applications import Application
 from ...applications.facts import Heartbeat, Listed, Phase
@@ -136,14 +136,15 @@ def _compare_with_this_machine(found: MemberFindings, application: Application, 
 
 def _how_to_restart(application: Application, view: View) -> str:
     """All machines may print this at the same time. A strict drain lets only one of them go ahead."""
-    command = application.service(application.home).restart
+    service = application.service(application.home).with_quorum()
     if len(view.voters) > view.quorum:  # otherwise, even one restart stops the cluster
         drain = application.dqshell("drain", "--strict", "--yes", "self")
         undrain = application.dqshell("undrain", "--yes", "--wait", "600", "self")
-        command = f"{drain} && {command} && {undrain}"
+        service = replace(service, restart=f"{drain} && {service.restart} && {undrain}")
     here = next(iter(view.on_this_machine()), None)
     # The list comes from the leader's heartbeats, so the fault may be on any machine.
-    restart = advise_restart(view, here, f"Restart one member at a time. Here, run: {command}", is_fault_seen=False)
+    cure = f"Restart one member at a time. {service.restart_advice('Here, run')}"
+    restart = advise_restart(view, here, cure, is_fault_seen=False)
     return f"Heartbeats correct that within a minute. The rest applies only if they do not. {restart}"
 
 
@@ -279,7 +280,7 @@ def _about_silent_leader(leader: Listed, application: Application, view: View) -
         f"role in dqlite alone. {condition}, restart {application.title} on {leader.name}"
     )
     if application.home:  # which tells how it is installed
-        cure += f". There, run: {application.service(application.home).restart}"
+        cure += f". {application.service(application.home).with_quorum().restart_advice('There, run')}"
     return (
         f"the leader {leader.name} sends no heartbeats or cannot store them, or has sent none yet since an election or "
         f"a restore. Check again in {_rounded(leader.state.heartbeat.threshold)}, with --write. The cause was not "

@@ -29,6 +29,7 @@ def _hints(view: View) -> Iterator[str]:
         yield from _about_the_gone(view)
     elif view.absent(view.nodes).rejecting:
         yield _if_this_member_was_removed(view)
+    yield _about_the_service(view)
 
 
 def _about_several_clusters(view: View) -> Iterator[str]:
@@ -67,9 +68,25 @@ def _if_this_member_was_removed(view: View) -> str:
     application = view.application
     if application is None or not application.home:  # otherwise, this machine is known to be a member
         return ""
-    stop = application.service(application.home).stop
-    how_to_stop = f", with `{stop}`" if stop else ""
+    service = application.service(application.home)
+    how_to_stop = f", with `{service.stop}`" if service.stop else ""
     return (
         f"Only if the others no longer list this member, stop it on this machine{how_to_stop}. Then do not start it "
-        "with this data again, but let it join as a new member."
-    )
+        f"with this data again, but let it join as a new member. {service.stop_effect}"
+    ).rstrip()
+
+
+def _about_the_service(view: View) -> str:
+    """The command for a problem that advises a restart or a recovery. The obvious one may hang, or stop workloads."""
+    application = view.application
+    if application is None or not application.home:  # which tells how it is installed
+        return ""
+    service = application.service(application.home)
+    online = [node for node in view.nodes if node.is_online]
+    if service.restart and any(node.restart_reason for node in online):
+        return f"A restart needs no reboot. {service.restart_advice('On the machine of the node, run')}"
+    may_need_recovery = view.authority is not None and not view.majority_answers and view.unreached_leader is None
+    if service.stop and may_need_recovery and not view.absent(view.voters).about_those_not_down():
+        stop = service.stop_advice("To stop a node, run on its machine")
+        return f"Stop the remaining nodes only for a recovery. {stop}"
+    return ""

@@ -359,8 +359,8 @@ def _remedy(recovery: Recovery) -> str:
         return f"If {recovery.target.shown} is a copy that no node uses, add --force."
     if recovery.running:
         risk = "--force does it anyway, but a node that runs during a recovery may lose or damage data."
-        if stop := recovery.application.service(recovery.target.path).stop:
-            return f"Stop all nodes first, each on its machine: {stop}. {risk}"
+        if stop := recovery.application.service(recovery.target.path).stop_advice("On the machine of each, run"):
+            return f"Stop all nodes first. {risk} {stop}"
         return f"Stop all nodes first. {risk}"
     if recovery.moved and (instead := recovery.application.move_objection(recovery.source.tables)[1]):
         return instead
