@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import json
+import secrets
 from abc import ABC, abstractmethod
 from itertools import count
 
 from tests.hosts.machines import Host, wait_for
+
+
+def _large_value() -> str:
+    """Each differs on all pages, because SQLite does not write a page that stays the same."""
+    return secrets.token_hex(450_000)
 
 
 class Application(ABC):
@@ -24,6 +30,11 @@ class Application(ABC):
         for host in others:
             self.join(host, first)
         self.wait_for_voters(3 if len(hosts) >= 3 else 1)
+
+    @property
+    def service(self) -> str:
+        """The unit with its node."""
+        return self.units.split()[-1]
 
     def address(self, host: Host) -> str:
         return f"{host.ip}:{self.port}"
@@ -80,6 +91,10 @@ class Application(ABC):
     @abstractmethod
     def stored(self, host: Host) -> list[str]:
         """The objects that the member on this host shows. Empty if it fails."""
+
+    @abstractmethod
+    def write_megabyte(self, host: Host) -> bool:
+        """Replace a large object, which `check` ignores. Returns whether that was acknowledged."""
 
     @abstractmethod
     def _store(self, host: Host, name: str) -> bool: ...
@@ -141,6 +156,10 @@ class Shop(Application):
         answers = [line for line in done.out.splitlines() if line and "no rows" not in line]
         return [] if done.code or not set(answers) <= set(self.acknowledged) else answers
 
+    def write_megabyte(self, host: Host) -> bool:
+        put = "curl --silent --max-time 10 -X PUT --data-binary @- localhost:8001/large"
+        return host.as_root(put, code=None, stdin=_large_value()).out == "done"
+
     def _store(self, host: Host, name: str) -> bool:
         done = host.as_root(f"curl --silent --max-time 10 -X PUT -d {name} localhost:8001/{name}", code=None)
         return done.out == "done"
@@ -194,6 +213,11 @@ class Incus(Application):
     def stored(self, host: Host) -> list[str]:
         done = host.as_root(f"timeout 10 {self.client} query /1.0/profiles", code=None)
         return [] if done.code else [url.rpartition("/")[2] for url in json.loads(done.out)]
+
+    def write_megabyte(self, host: Host) -> bool:
+        # Through its API, this would also fail whenever a member cannot be notified.
+        sql = f"UPDATE profiles SET description = '{_large_value()}' WHERE name = 'default'"
+        return host.as_root(f"timeout 10 {self.admin} sql global -", code=None, stdin=sql).code == 0
 
     def _store(self, host: Host, name: str) -> bool:
         return host.as_root(f"timeout 10 {self.client} profile create {name}", code=None).code == 0

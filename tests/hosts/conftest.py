@@ -13,13 +13,15 @@ from tests.hosts.machines import Rack
 
 
 @pytest.fixture
-def rack() -> Iterator[Rack]:
+def rack(request: pytest.FixtureRequest) -> Iterator[Rack]:
     package = os.environ.get("DQSHELL_TEST_HOSTS") or pytest.skip("there are no hosts: run ./dev hosts")
     with Rack(Path(package)) as rack:
+        failed_before = request.session.testsfailed
         yield rack
-        for host in rack.hosts:  # pytest shows this if the test has failed
-            log = "journalctl --no-pager --lines 25 -u 'dqshell*' -u shop -u incus -u lxd"
-            print(host.as_root(log, code=None).text)
+        if request.session.testsfailed > failed_before:
+            for host in rack.hosts:
+                log = "journalctl --no-pager --lines 25 -u 'dqshell*' -u shop -u incus -u lxd"
+                print(host.as_root(log, code=None).text)
 
 
 @pytest.fixture

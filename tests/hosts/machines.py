@@ -114,6 +114,8 @@ class Host:
         self.name = f"n{number}"
         self.ip = f"{NETWORK}.{number}"
         self.boots = 0
+        self.is_plugged_in = False
+        self.is_plugged_in_at_boot = True
         self._rack = rack
         self._number = number
         self._disk = f"{DISKS}/{self.name}"
@@ -203,14 +205,20 @@ class Host:
     def pull_cable(self) -> None:
         """Until `plug_in`, or the next boot."""
         self._rack.run(f"ip link set {self.name} nomaster")
+        self.is_plugged_in = False
 
     def plug_in(self) -> None:
         self._rack.run(f"ip link set {self.name} master switch up")
+        self.is_plugged_in = True
 
     # Power
 
+    @property
+    def is_on(self) -> bool:
+        return self._power is not None and self._power.is_alive()
+
     def switch_on(self) -> None:
-        assert not (self._power and self._power.is_alive()), f"{self.name} is on"
+        assert not self.is_on, f"{self.name} is on"
         self._is_switched_off.clear()
         self._power = threading.Thread(target=self._boot_until_off, daemon=True)
         self._power.start()
@@ -266,8 +274,9 @@ class Host:
         for name in ("uid_map", "gid_map"):
             Path(f"/proc/{init}/{name}").write_text(f"0 {FIRST_UID} {UIDS}", "ascii")
         card = f"name eth0 address 02:00:00:00:00:{self._number:02x} netns {init}"
-        self._rack.run(f"ip link add {self.name} type veth peer {card}")
-        self.plug_in()
+        self._rack.run(f"ip link add {self.name} up type veth peer {card}")
+        if self.is_plugged_in_at_boot:
+            self.plug_in()
 
 
 def power_on(*hosts: Host) -> None:
