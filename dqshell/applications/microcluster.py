@@ -23,12 +23,13 @@ from ..sqltext.quoting import text_literal
 from ..system import small_files
 from ..system.shell_command import tool_command
 from .application import Application, force_if, has_columns
-from .facts import Listed, Recovered, Tables, UpgradeRequest
+from .facts import Listed, MemberState, Phase, Recovered, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
 from .member_files import MemberFiles, app_files
 from .services import Service
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
+_ROLES = ("voter", "stand-by", "spare", "PENDING")
 _VERSIONS = ("schema_internal", "schema_external", "api_extensions")
 _DAEMON, _TRUSTSTORE = "daemon.yaml", "truststore"
 _PATCH = "patch.global.sql"  # the daemon runs it at its start, and deletes it
@@ -104,6 +105,7 @@ class Microcluster(Application):
             certificate=str(certificate),
             row=int(id),
             silence=silence,
+            state=MemberState(Phase.IN_SERVICE if role in _ROLES else Phase.UNKNOWN, stored_phase=role),
         )
 
     def service(self, directory: str) -> Service:
@@ -297,7 +299,7 @@ def _read_member(path: str) -> Listed:
 
     try:
         content = yaml.load(small_files.read(path, small_files.YAML), yaml.BaseLoader)  # a name such as 007 is text
-        return Listed(str(content["name"]), str(content["address"]))
+        return Listed(str(content["name"]), str(content["address"]), certificate=str(content.get("certificate", "")))
     except (yaml.YAMLError, KeyError, TypeError):
         raise OSError(errno.EINVAL, "it has no name and address", path) from None
 

@@ -84,6 +84,7 @@ class Examination:
         findings = gathered.findings
         self.health = Health(view, context.target.listed, max_latency, leaderless, write_problem, proof)
         self.health.add(findings.problems, findings.warnings, self.members.names)
+        self.failed_checks = len(findings.unchecked)
         self.unchecked = [*findings.unchecked, *_tests_not_made(view, gathered.scope, proof)]
 
     def remarks(self) -> Iterator[tuple[str, str]]:
@@ -97,11 +98,14 @@ class Examination:
 
     @property
     def one_line(self) -> str:
-        """The state with its first problem. Without a problem, it tells whether there are warnings."""
+        """The state with its first problem. Without a problem, it counts the warnings and the failed checks."""
         health = self.health
-        if health.problems or not health.warnings:
-            return str(health)
-        return f"{health}; {counted(len(health.warnings), 'warning')}"
+        parts = [str(health)]
+        if health.warnings and not health.problems:
+            parts.append(counted(len(health.warnings), "warning"))
+        if self.failed_checks and not health.problems:
+            parts.append(f"{counted(self.failed_checks, 'thing')} not checked")
+        return "; ".join(parts)
 
 
 def _tests_not_made(view: View, scope: Scope, proof: Findings | None) -> Iterator[str]:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 
 from .. import applications
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.node import View
+from ..cluster.status.node import Node, View
+from ..cluster.status.probe import ask_nodes
 from ..errors import ConfigurationError, Error, Interrupted
 from .context import Context
+from .sizes import STEP
 
 
 def add_local_causes(findings: HealthFindings, context: Context, view: View, directory: str | None) -> None:
@@ -43,6 +47,11 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
     return error.amended(advice="\n  ".join(advice))
 
 
+def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:
+    network = context.target.network
+    return ask_nodes(addresses, network, min(STEP, network.timeout), {}, None).nodes
+
+
 def _causes_in_directory(
     context: Context, view: View | None, application: applications.Application | None, directory: str
 ) -> list[str]:
@@ -56,6 +65,6 @@ def _causes_in_directory(
     with find_data([directory]) as places, explained("read", directory, sudo=True):
         for place in places:
             if place.path:
-                sentences += causes(place, view, application, installed_version, progress)
+                sentences += causes(place, view, application, installed_version, progress, partial(_ask, context))
     progress("")
     return sentences

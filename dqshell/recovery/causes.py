@@ -10,9 +10,7 @@ from ..applications import Application
 from ..cluster.status.node import View
 from ..data_directory.damage import DELETED
 from ..data_directory.names import METADATA
-from ..driver import SPARE, VOTER
-from ..driver.routing.absent import run_health_on
-from ..driver.routing.cluster_identity import keys
+from ..driver import SPARE
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted
@@ -20,6 +18,7 @@ from .app_files import how_to_move
 from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
+from .safe_start import Ask, doubt_about_start
 from .two_clusters import is_only_voter, two_clusters
 
 _SHOWN = 3  # damaged places
@@ -32,11 +31,12 @@ def causes(
     named: Application | None,
     library: Callable[[], str],
     progress: ReportProgress,
+    ask: Ask = lambda _: [],
 ) -> Iterator[str]:
     """Yield a text for each cause, with its cure; none if the directory's node answers. Raises OSError.
 
     `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
-    for `inspect`.
+    for `inspect`. `ask` reaches the members that only the node's files name.
     """
     view = asked or View([])
     owner = owner_of(place.files)
@@ -66,7 +66,7 @@ def causes(
     ]
     yield from (f"{subject} {fault}" for fault in faults)
     if not faults and asked:
-        yield f"{subject} {_process_advice(inspection, application, view, address)}"
+        yield f"{subject} {_process_advice(inspection, application, view, address, ask)}"
 
 
 def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[str]:
@@ -179,7 +179,7 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     return f"{first} Otherwise, {how_to_move(members, force)}."
 
 
-def _process_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
+def _process_advice(inspection: Inspection, application: Application, view: View, address: str, ask: Ask) -> str:
     """Say what to do about a node whose files and address have no fault."""
     service = application.service(inspection.place.path)
     absent = view.absent(view.nodes)
@@ -189,8 +189,8 @@ def _process_advice(inspection: Inspection, application: Application, view: View
     if inspection.running and address in absent.unusable:
         return f"is running ({inspection.reason}), but cannot be asked. Check the certificates, and see its log."
     if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
-        ask = shell_command("dqshell", "health", "-s", address)
-        return f"is running, but was not asked, because the servers do not name that address. Here, run: {ask}"
+        health = shell_command("dqshell", "health", "-s", address)
+        return f"is running, but was not asked, because the servers do not name that address. Here, run: {health}"
     if inspection.running:
         advice = f"See its log, or restart it. {service.restart_advice('For the restart, run')}"
         return f"is running ({inspection.reason}), and its files show no fault. {advice}".rstrip()
@@ -203,26 +203,14 @@ def _process_advice(inspection: Inspection, application: Application, view: View
         if note.finding.kind in ("format", DELETED):
             file = os.path.join(inspection.place.shown, note.finding.file)
             return f"is stopped, and may not start because of {file}: {note.finding.what}. {note.means} {note.advice}"
+    if doubt := doubt_about_start(inspection, view, ask):
+        return f"is stopped, {doubt}"
     if is_only_voter(inspection) and len(view.voters) > 1 and not view.leader_is_confirmed:
         return (
             "is stopped, and is the only voter by its files, so it needs no other node. The nodes that answer list "
             f"other voters, so ignore the advice above, and start only this node{_ending_with(service.start)}"
         )
-    if unknown := _voters_of_another_cluster(inspection, view):
-        return (
-            f"is stopped, and its files list voters that this cluster does not have, so there may be two clusters. "
-            f"Before you start it, {run_health_on(unknown)}."
-        )
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
-
-
-def _voters_of_another_cluster(inspection: Inspection, view: View) -> list[str]:
-    """The other voters in the files of a voter, if the cluster that has a leader has none of them as a member."""
-    voters = [member for member in inspection.directory.members if member.role == VOTER]
-    if not view.leader_is_confirmed or inspection.member not in voters:  # what other nodes know may be old
-        return []
-    others = [member for member in voters if member != inspection.member]
-    return [member.address for member in others] if keys(others).isdisjoint(keys(view.members())) else []
 
 
 def _ending_with(command: str) -> str:

@@ -16,6 +16,7 @@ from __future__ import annotations
 import errno
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from time import monotonic
 
 from ..cluster.status.node import Node
 from ..cluster.status.probe import ask_nodes
@@ -23,10 +24,13 @@ from ..cluster.status.quorum import majority
 from ..data_directory.configuration import StoredMember
 from ..driver import VOTER, Network
 from ..driver.routing.absent import answer_in
+from ..driver.transport import Tls, dialer
 from ..driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
-from ..errors import ConfigurationError
+from ..errors import ConfigurationError, Error
 from ..wire.framing import PeerSpeaksTls
 from ..wording import listed, plural
+
+_HANDSHAKE_SECONDS = 2.0
 
 
 @dataclass
@@ -121,7 +125,21 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Ans
         addresses = list(answers.listening)
         if not addresses or answers.members:
             break
-    return _sort(nodes.values(), known)
+    answers = _sort(nodes.values(), known)
+    unknown = [address for address in answers.listening if address not in answers.unusable + answers.other_programs]
+    answers.unusable += filter(_speaks_tls, unknown)
+    return answers
+
+
+def _speaks_tls(address: str) -> bool:
+    """Without its certificates, a node only closes the connection, as a proxy does whose node is gone. But it shakes
+    hands. Nothing is sent after that, so any certificate will do."""
+    try:
+        dialer("tls", Tls(insecure=True))(address, monotonic() + _HANDSHAKE_SECONDS).close()
+    except Error as error:
+        answer = answer_in(error)
+        return answer is not None and not isinstance(answer, OtherProgram)
+    return True
 
 
 def _has_answered(node: Node) -> bool:

@@ -12,8 +12,10 @@ from collections.abc import Sequence
 
 from ..applications import Application
 from ..cluster.status.node import View
+from ..data_directory.configuration import Configuration, decode_configuration
 from ..data_directory.contents import read_contents
 from ..data_directory.description import DataDirectory
+from ..data_directory.segments import CONFIGURATION
 from ..driver import VOTER
 from ..system.shell_command import shell_command
 from ..wording import counted, listed, plural
@@ -33,10 +35,9 @@ def two_clusters(inspection: Inspection, application: Application, view: View, s
     if inspection.member is None or not (view.leader_is_confirmed and is_only_voter(inspection)):
         return []
     address = inspection.member.address
-    was_recovered = bool(copies_before(inspection.place.path))
-    is_listed = any(member.address == address for member in view.members())
-    if not (is_listed or was_recovered):  # the directory may have nothing to do with these nodes
+    if all(member.address != address for member in view.members()):  # it was removed, or is a copy for a drill
         return []
+    was_recovered = bool(copies_before(inspection.place.path))
     others = [member.address for member in view.members() if member.address != address]
     how = "was recovered into a cluster of its own" if was_recovered else "has the files of a cluster of its own"
     return [
@@ -50,28 +51,39 @@ def two_clusters(inspection: Inspection, application: Application, view: View, s
 
 def _writes(directory: DataDirectory) -> str:
     """Which writes each cluster has. Those of the other one cannot be counted without its files."""
-    assert directory.configuration is not None
-    since = directory.configuration.index
-    counts = _transactions_after(directory, since)
-    total = counted(counts.total(), "transaction")
-    if directory.first > since + 1:  # a snapshot has replaced some of the entries
-        own = "Only this node has what it has committed on its own."
-    elif counts:
-        own = f"Only this node has what it has committed on its own: {total} in {listed(sorted(counts))}."
-    else:
-        own = "This node has committed no transaction on its own."
-    return f"{own} Only the others have what they have committed without it, which was not counted."
+    counts = _transactions_as_only_voter(directory)
+    own = "Only this node has what it has committed on its own"
+    if counts:
+        own += f": its log has {counted(counts.total(), 'transaction')} in {listed(sorted(counts))}"
+    snapshot = directory.snapshot
+    if snapshot is not None and snapshot.configuration is not None and _has_one_voter(snapshot.configuration):
+        own += ", and its snapshot may have more" if counts else ", which is in its snapshot, if anything"
+    elif not counts:
+        own = "This node's log has no transaction that it has committed on its own"
+    return f"{own}. Only the others have what they have committed without it, which was not counted."
 
 
-def _transactions_after(directory: DataDirectory, index: int) -> Counter[str]:
-    """How many transactions the segments have after this entry, by database. Raises OSError."""
+def _has_one_voter(configuration: Configuration) -> bool:
+    return sum(member.role == VOTER for member in configuration.members) == 1
+
+
+def _transactions_as_only_voter(directory: DataDirectory) -> Counter[str]:
+    """The transactions in the segments since the node last became the only voter, by database. Raises OSError."""
     counts: Counter[str] = Counter()
+    snapshot = directory.snapshot
+    is_alone = bool(snapshot and snapshot.configuration and _has_one_voter(snapshot.configuration))
     for segment in directory.segments:
-        if segment.last > index:
-            items = read_contents(directory.files, segment.file).sound[segment.skipped :]
-            for number, item in enumerate(items, segment.first):
-                if index < number <= segment.last and item.database is not None:
-                    counts[item.database] += 1
+        items = read_contents(directory.files, segment.file).sound[segment.skipped :]
+        for number, item in zip(range(segment.first, segment.last + 1), items, strict=False):
+            if snapshot is not None and number <= snapshot.index:
+                continue
+            if item.entry.type == CONFIGURATION:
+                with directory.files.source(segment.file) as source:
+                    is_alone = _has_one_voter(decode_configuration(source.read(item.entry.at, item.entry.size)))
+                if not is_alone:
+                    counts.clear()
+            elif is_alone and item.database is not None:
+                counts[item.database] += 1
     return counts
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -17,8 +18,11 @@ from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.data_directory import build
 from tests.driver.nodes import leader_of, named_leader, wait_until
+from tests.driver.strangers import nobody
 from tests.facts import Facts
 from tests.recovery.described import THREE
+
+SPARE_ID = 0xABCDEF
 
 
 def run(cluster: Sandbox, *words: str) -> Finished:
@@ -59,8 +63,9 @@ def join_anew(cluster: Sandbox, number: int, through: str) -> None:
 
 
 @pytest.fixture
-def split(fresh_cluster: ClusterFactory) -> Sandbox:
+def split(fresh_cluster: ClusterFactory, tmp_path: Path) -> Sandbox:
     """The third node was recovered alone, and is stopped. The other two are back, and each side has a write."""
+    home = str(tmp_path)  # for a machine that remembers nothing
     cluster = fresh_cluster(3, UNHURRIED_MS)
     write(cluster.addresses, "old")
     for node in cluster.nodes:
@@ -71,11 +76,21 @@ def split(fresh_cluster: ClusterFactory) -> Sandbox:
     assert within("recover", own.home, "--keep", own.address, "--yes").code == 0
     cluster.start(3)
     write([own.address], "recovered")
+    with nobody() as spare:  # the count of its transactions must not begin anew with this member
+        assert (
+            within("-s", own.address, "add", "--id", str(SPARE_ID), "--role", "spare", "--yes", "--force", spare).code
+            == 0
+        )
+    for servers in cluster.addresses[:1], cluster.addresses:
+        lost = within("-s", ",".join(servers), "health", "--wait", "0", "--directory", cluster.nodes[0].home, HOME=home)
+        assert ("not a member any more" in lost.stdout, "Start it" in lost.stdout) == (True, False), lost
     cluster.kill(3)
     cluster.start(1)
     alone = within("-s", cluster.addresses[0], "health", "--directory", own.home).stdout
     assert alone == Facts("is the only voter by its files", "start only this node")
     cluster.start(2)
+    electing = run(cluster, "health", "--wait", "0", "--directory", own.home).stdout
+    assert ("two clusters" in electing, "start only this node" in electing) == (True, False)
     write(cluster.addresses[:2], "returned")
     return cluster
 
@@ -106,6 +121,7 @@ def test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept(
     split.start(3)
     join_anew(split, 1, own)
     join_anew(split, 2, own)
+    assert within("-s", own, "remove", "--yes", f"{SPARE_ID:x}").code == 0
     write(split.addresses, "one cluster")
     assert rows(own) == ["old", "recovered", "one cluster"]
     assert run(split, "health", "-q").stdout == Facts("green: 3 voters")
@@ -132,6 +148,33 @@ def test_a_drained_voter_that_stays_off_is_named_and_removed(fresh_cluster: Clus
     assert "two clusters" not in said
     type_in(said, "remove", "--yes")
     assert run(cluster, "health", "-q").stdout == Facts("2 voters, 2 online")
+
+
+def test_a_voter_with_an_emptied_log_is_not_to_be_started_without_a_leader(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(3, UNHURRIED_MS)
+    write(cluster.addresses, "old")
+    wait_for_row(cluster, 2)
+    wait_for_row(cluster, 3)
+    cluster.kill(1)
+    cluster.kill(3)
+    home = Path(cluster.nodes[2].home)
+    for file in [*home.glob("0*"), *home.glob("open-*"), *home.glob("snapshot-*")]:
+        file.unlink()
+    wait_until(lambda: named_leader(cluster.addresses[1]) == "", "it names a leader")
+    said = run(cluster, "health", "--wait", "0", "--directory", str(home)).stdout
+    assert ("its log is empty" in said, "Start it" in said) == (True, False), said
+
+
+def test_a_copy_for_a_drill_is_no_second_cluster(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    cluster = fresh_cluster(3, UNHURRIED_MS)
+    write(cluster.addresses, "old")
+    node = cluster.nodes[leader_of(cluster) % 3]
+    wait_for_row(cluster, node.number)
+    cluster.kill(node.number)
+    copy = str(shutil.copytree(node.home, tmp_path / "copy"))
+    with nobody() as unused:
+        assert within("recover", copy, "--keep", node.address, "--move", f"{node.address}={unused}", "--yes").code == 0
+        assert "two clusters" not in run(cluster, "health", "--directory", copy).stdout
 
 
 def test_a_damaged_node_beside_a_sound_one_prints_one_recovery(fresh_cluster: ClusterFactory) -> None:

@@ -33,11 +33,13 @@ REFUSED_FROM = {
     "alert": 1,
     "503": 2,
     "unknown certificate": 2,
+    "TLS, and then an end": 2,
     "web page": None,
     "web server without TLS": None,
     "ssh": None,
     "proxy without a node": None,
 }
+ONLY_HANG_UP = "proxy without a node", "TLS, and then an end"
 
 
 @pytest.fixture(scope="module")
@@ -53,6 +55,7 @@ def peers(ours: Pair, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Beh
         "alert": over_tls(ours, trusts=other.cert),
         "503": over_tls(ours, answers(answer("503 Service Unavailable")), trusts=None),
         "unknown certificate": over_tls(other),
+        "TLS, and then an end": over_tls(ours, hangs_up, trusts=None),
         "web page": over_tls(ours, answers(WEB_PAGE), trusts=None),
         "web server without TLS": answers(answer("400 Bad Request")),
         "ssh": answers(b"SSH-2.0-OpenSSH_9.2\r\n"),
@@ -111,7 +114,7 @@ def test_a_rejection_yields_to_force_and_only_warns_in_a_dry_run(recover_beside,
     assert (forced.code, forced.stderr) == (0, Facts("forced, although", "rejects this machine"))
 
 
-@pytest.mark.parametrize("kind", [kind for kind in REFUSED_FROM if kind != "proxy without a node"])
+@pytest.mark.parametrize("kind", [kind for kind in REFUSED_FROM if kind not in ONLY_HANG_UP])
 def test_health_neither_starts_nor_gives_up_a_voter_that_answers(ours: Pair, peers, kind: str) -> None:
     cluster = voters(3)
     cluster.kill(2)
@@ -122,7 +125,9 @@ def test_health_neither_starts_nor_gives_up_a_voter_that_answers(ours: Pair, pee
     health = Health(cluster.view, {}, None)
     said = " ".join([health.summary, *health.problems, health.hint])
     assert said == Facts("1 online", "`dqshell health` on the machine of n2.invalid:1")
-    assert not re.search(r"start (n3.invalid:1 and )?n2|n2.invalid:1 does not answer|dqshell recover|NO QUORUM", said)
+    assert not re.search(r"start (n3.invalid:1 and )?n2|n2.invalid:1 does not answer", said)
+    is_no_node = REFUSED_FROM[kind] is None  # `recover` goes ahead beside it, too
+    assert ("dqshell recover" in said, "NO QUORUM" in said) == (is_no_node, is_no_node)
     is_rejected = REFUSED_FROM[kind] == 1
     assert (said == Facts("rejects this machine", "removed", "no longer trusted")) == is_rejected
     assert ("start n3" in said) != is_rejected  # two members that a recovery has left out would be a majority

@@ -113,13 +113,12 @@ def test_all_five_agree(machine, kind):
     assert summary.startswith(f"**{found['state']}:")
     labels = {"problems": "problem", "warnings": "warning", "unchecked": "not checked"}
     expected = [f"- {labels[key]}: {markdown_cell(' '.join(text.split()))}" for key in labels for text in found[key]]
-    assert [remark for remark in remarks if not remark.startswith("- hint: ")] == expected  # JSON has no hint
+    assert [line for line in remarks if not line.startswith("- hint:")] == expected
 
     *_, of_doctor = json.loads(machine.dqshell("doctor", "-f", "json").stdout)
     assert of_doctor["state"] == ("ok" if found["state"] == "green" else "warning")
     assert of_doctor["found"].startswith(machine.dqshell("health", "-q").stdout.strip())
-    if key != "unchecked":
-        assert of_doctor["found"] == Facts(words if key == "problems" else "warning")
+    assert of_doctor["found"] == Facts({"problems": words, "warnings": "warning", "unchecked": "not checked"}[key])
     assert line_of_the_watch(machine) == of_doctor["found"]
 
 

@@ -63,6 +63,8 @@ def carry_out(
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
         _log.info("step %d is done: %s", number + 1, result)
+        if isinstance(step, QuorumCheckStep) and not runner.is_proven:
+            texts[number] = f"{result}, without the quorum check"
         approval.advance_to(number + 1)
         note(result)
         listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")

@@ -13,6 +13,7 @@ from ...driver.quirks.releases import (
     Releases,
     identify,
 )
+from ...driver.routing.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.databases import look_up
 from ...driver.routing.member_releases import risk_of_another_database
@@ -60,7 +61,7 @@ def prove_write(
             known.add(database, members)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
-        problem = _about_the_lock(database, monotonic() - begun, leader, kind, len(view.voters))
+        problem = _about_the_lock(database, monotonic() - begun, leader, kind, view)
     except NoLeader as error:
         _log.info("no test write to %r was tried: there is no leader", database)
         problem = f"no write to {database!r} was tried: {error.message}"
@@ -85,17 +86,31 @@ def _is_there(database: str, view: View, target: Target, known: Databases, liste
     return True
 
 
-def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, voters: int) -> str:
+def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, view: View) -> str:
     problem = f"a transaction has blocked all writes to {database!r} for {seconds:.0f} s"
-    if voters == 1:
+    if len(view.voters) == 1:
         return f"{problem}. End it. If its client is gone, restart {leader}"
+    followers = [node.address for node in view.voters if node.is_online and node.address != leader]
+    if len(followers) >= view.quorum or not followers:
+        return problem + _how_to_end_it(leader, kind, may_restart=True)
+    # Each of them is needed for a commit, and a restart of the leader would stop the cluster.
+    return (
+        f"{problem}. Its client may be keeping it open, or its commit may be waiting for a voter that cannot store it. "
+        f"First {run_health_on(followers)}, and mend what it finds. The rest applies only if it finds no fault there"
+        f"{_how_to_end_it(leader, kind, may_restart=False)}"
+    )
+
+
+def _how_to_end_it(leader: str, kind: Releases, may_restart: bool) -> str:
+    """The sentences that follow the problem, with its full stop, and without their last one."""
     if kind.may(KEEPS_TRANSACTIONS):
         return (
-            f"{problem}, and may hide rows that are committed. End it, or restart {leader}. Do not transfer the "
-            "leadership: on dqlite 1.18.2, that may crash the node"
+            f". It may hide rows that are committed. End it, or restart {leader}. Do not transfer the leadership: on "
+            "dqlite 1.18.2, that may crash the node"
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
-    problem += f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"
+    advice = f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"
     if kind.may(HANGS_ON_CUT_RESULTS):
-        problem += f". If its client is gone, restart {leader} before it leads again"
-    return problem
+        when = "" if may_restart else "once the cluster tolerates a failure, and "
+        advice += f". If its client is gone, restart {leader} {when}before it leads again"
+    return advice

@@ -146,7 +146,7 @@ def _quorum_is_unknown(view: View) -> bool:
 def _cannot_ask_enough(view: View) -> bool:
     """Whether a majority of the voters may be running, if those count that answer, but cannot be asked."""
     online = sum(node.is_online for node in view.voters)
-    return online < view.quorum <= online + len(view.absent(view.voters).unusable)
+    return online < view.quorum <= online + len(view.absent(view.voters).possible_nodes)
 
 
 def _lacks_tunnels(view: View) -> bool:
@@ -159,7 +159,7 @@ def _numbers(view: View, standing: Standing) -> str:
     if view.has_busy_leader:
         return f"{standing.counts}: the leader is busy or frozen"
     if _cannot_ask_enough(view):
-        unusable = view.absent(view.voters).unusable
+        unusable = view.absent(view.voters).possible_nodes
         return f"{standing.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
     if view.unreached_leader is not None:
         verb = "ask" if view.absent([view.unreached_leader]).unusable else "reach"
@@ -296,7 +296,7 @@ def for_a_majority(view: View) -> str:
     remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
     spares = [node.address for node in view.nodes if node.role == SPARE]
     absent = view.absent(view.voters)
-    if absent.unusable or sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
+    if absent.possible_nodes or sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
         return absent.how_to_get_back(remaining, spares)
     from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all applications
 

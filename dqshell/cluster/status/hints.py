@@ -12,11 +12,11 @@ from .node import Node, View
 
 def hint_for(view: View, problems: Sequence[str]) -> str:
     """The advice that none of these problems has, in whole sentences; "" if there is none."""
-    hints = [hint for hint in _hints(view) if hint]
+    hints = [hint for hint in _hints(view, problems) if hint]
     return " ".join(hint for hint in hints if not any(hint.removesuffix(".") in problem for problem in problems))
 
 
-def _hints(view: View) -> Iterator[str]:
+def _hints(view: View, problems: Sequence[str]) -> Iterator[str]:
     if not any(node.is_online for node in view.nodes):
         if view.about_silence:
             yield view.how_to_connect
@@ -26,7 +26,7 @@ def _hints(view: View) -> Iterator[str]:
         yield view.about_silence
     if view.leader_is_confirmed:
         yield from _about_several_clusters(view)
-        yield from _about_the_gone(view)
+        yield from _about_the_gone(view, problems)
     elif view.absent(view.nodes).rejecting:
         yield _if_this_member_was_removed(view)
     yield _about_the_service(view)
@@ -41,13 +41,14 @@ def _about_several_clusters(view: View) -> Iterator[str]:
         )
 
 
-def _about_the_gone(view: View) -> Iterator[str]:
+def _about_the_gone(view: View, problems: Sequence[str]) -> Iterator[str]:
     """Nothing tells whether a member comes back. But one whose node answers anything, or is busy, is not gone."""
     members = [node for node in view.nodes if node.role is not None]
     absent = view.absent(members)
     gone = {*absent.down, *absent.silent}.difference(absent.accepting)
-    if absent.down:
-        yield f"To see why a node is down, {run_health_on(absent.down)}."
+    elsewhere = [one for one in absent.down if not any(f"node of this machine, {one}," in text for text in problems)]
+    if elsewhere:
+        yield f"To see why a node is down, {run_health_on(elsewhere)}."
     for node in members:
         if node.address in gone:
             yield f"If {node.address} is gone for good, {_how_to_remove(node, view)}."

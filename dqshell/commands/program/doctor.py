@@ -214,7 +214,7 @@ def _check_cluster(call: Call) -> Finding:
     health = examination.health
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if health.state == GREEN:
-        return Finding(OK, examination.one_line, more if health.warnings else "")
+        return Finding(OK, examination.one_line, more if health.warnings or examination.failed_checks else "")
     if any(node.is_online for node in view.nodes):
         return Finding(WARNING, str(health), health.hint or more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)

@@ -13,14 +13,13 @@ from ...config.schema import CLUSTER, Setting
 from ...config.settings import ChosenSettings
 from ...driver import Network
 from ...driver.routing.from_settings import credentials, network_of, select
-from ...driver.transport import Tls, dialer
 from ...errors import ConfigurationError, Refused
 
 
 def ways_to_members(
     directory: str, application: Application, name: str | None, variables: Mapping[str, str]
 ) -> Iterator[Network]:
-    """Yield the ways that may work, the likeliest first. `name`: the cluster that the user named.
+    """Yield the ways that may work, the likeliest first, and plain TCP last. `name`: the cluster that the user named.
 
     Settings that cannot be used are skipped, because a broken certificate must not keep anybody from a recovery.
     """
@@ -32,8 +31,6 @@ def ways_to_members(
             with suppress(ConfigurationError, Refused):
                 yield network_of(chosen, credentials(chosen), ())
     yield Network()
-    # A node with TLS only closes a plain connection, like a proxy whose node is gone. This shows that it is running.
-    yield Network(dial_=dialer("tls", Tls(insecure=True)))
 
 
 def _settings(

@@ -56,7 +56,7 @@ class Absent:
 
     Each is `down`, `silent` or `unusable`. Of the silent ones, `accepting` are known to have accepted the connection,
     and for the `busy` ones, the network cannot be the cause. The unusable ones answer, but cannot be asked anything;
-    some of them are `rejecting` our certificate.
+    some of them are `rejecting` our certificate, and some are `other_programs`, which answer as no node does.
     """
 
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
@@ -67,6 +67,7 @@ class Absent:
         self.busy: list[str] = []
         self.unusable: list[str] = []
         self.rejecting: list[str] = []
+        self.other_programs: list[str] = []
         self._unreached: list[str] = []  # those of `down` whose machine has not said so
         for address, error in errors.items():
             cause = None if error is None else error.__cause__
@@ -74,6 +75,8 @@ class Absent:
                 self.unusable.append(address)
                 if isinstance(answer, Rejected):
                     self.rejecting.append(address)
+                elif isinstance(answer, OtherProgram):
+                    self.other_programs.append(address)
             elif isinstance(cause, (NotAccepted, ConnectionDropped)):
                 self.down.append(address)
                 self._unreached.append(address)
@@ -105,6 +108,11 @@ class Absent:
             f"restart {plural(count, 'the node', 'these nodes')}, with kill -9 if necessary."
         )
 
+    @property
+    def possible_nodes(self) -> list[str]:
+        """The unusable ones that may be running nodes."""
+        return [address for address in self.unusable if address not in self.other_programs]
+
     def about_answers(self) -> str:
         """What the unusable nodes are, and where to look, in whole sentences; "" if there is none."""
         sentences = []
@@ -114,10 +122,13 @@ class Absent:
                 f"{listed(rejecting)} {verbs} this machine, and the cluster may work without it. If this machine is a "
                 "member, check whether it was removed, as by a recovery, or its certificate is no longer trusted."
             )
-        if others := [address for address in self.unusable if address not in self.rejecting]:
+        if self.other_programs:
+            sentences.append(f"A program that is no node of dqlite answers at {listed(self.other_programs)}.")
+        if others := [address for address in self.possible_nodes if address not in self.rejecting]:
             sentences.append(
                 f"Something answers at {listed(others)}, but cannot be asked. That may be a running node that needs "
-                "other certificates or another transport, or it may be another program."
+                "other certificates or another transport, or it may be another program. If it is not the member any "
+                "more, stop it, and check again."
             )
         if sentences:
             sentences.append(f"To see the cluster from there, {run_health_on(self.unusable)}.")
@@ -148,8 +159,8 @@ class Absent:
                 f"If {' or '.join(self._unreached)} is running already, it is cut off, or has long been busy or "
                 "frozen: check the network, and restart it only if it does not answer on its own machine either."
             )
-        if remaining is not None and not not_down:
-            steps.append(_if_lost(self.down, remaining, spares))
+        if remaining is not None and not (self.silent or self.possible_nodes):
+            steps.append(_if_lost([*self.down, *self.other_programs], remaining, spares))
         return " ".join(steps).removesuffix(".")
 
     def beside_empty_nodes(self, empty: Sequence[str]) -> str:

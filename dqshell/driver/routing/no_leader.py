@@ -187,7 +187,7 @@ def _instead_of_a_recovery(
     voters: Sequence[str], up: Sequence[str], unaware: Sequence[str], absent: Absent | None
 ) -> str:
     """The advice if voters that are not `up` may make up for the `unaware` ones; "" if they cannot."""
-    if absent is not None and absent.unusable:
+    if absent is not None and absent.possible_nodes:
         return absent.about_answers()
     if 2 * len(unaware) >= len(voters):
         return ""

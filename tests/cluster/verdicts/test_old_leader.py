@@ -108,6 +108,17 @@ def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obst
     assert bool(scene.sim.weights.get(N3)) == (words == ["drain", N3])
 
 
+@pytest.mark.parametrize("is_one_lost", [False, True])
+def test_a_blocked_write_may_be_the_fault_of_a_follower_that_every_commit_needs(scene, is_one_lost):
+    scene.know("db")
+    scene.block()
+    if is_one_lost:
+        scene.sim.down.add(N3)
+    said = scene.run("health", "--write", "db").stdout
+    assert said == Facts("blocked all writes")
+    assert (f"First run `dqshell health` on the machine of {N2}" in said) == is_one_lost
+
+
 @pytest.mark.parametrize("form", ["json", "prometheus"])
 def test_health_still_reports_if_it_cannot_prove(scene, form):
     done = scene.run("health", "--prove", "-f", form)

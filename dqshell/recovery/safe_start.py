@@ -1,0 +1,87 @@
+"""Decide whether a stopped node with sound files may simply be started. Its files must belong to the present cluster.
+
+Otherwise its vote can bring a second cluster to life, or that cluster's leader overwrites its data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ..cluster.status.node import Node, View
+from ..data_directory.description import NOTHING
+from ..driver import VOTER
+from ..driver.routing.absent import run_health_on
+from ..driver.routing.cluster_identity import keys
+from ..wording import listed
+from .inspect import Inspection
+from .two_clusters import is_only_voter
+
+Ask = Callable[[Sequence[str]], Sequence[Node]]
+"""Asks the nodes at these addresses."""
+
+
+def doubt_about_start(inspection: Inspection, view: View, ask: Ask) -> str:
+    """Why the node must not be started yet, and what to do, to follow "is stopped, "; "" if nothing speaks against."""
+    if inspection.directory.last == NOTHING:
+        return _about_an_empty_log(inspection, view)
+    if view.leader_is_confirmed:
+        return _about_other_voters(inspection, view)
+    if is_only_voter(inspection):
+        return _about_an_old_majority(inspection, view)
+    return _about_a_leader_without_it(inspection, view, ask)
+
+
+def _about_an_empty_log(inspection: Inspection, view: View) -> str:
+    metadata = inspection.directory.metadata
+    has_voted = bool(metadata and metadata.term)
+    if not has_voted or view.leader_is_confirmed or len(view.voters) < 2:  # a leader sends it the data
+        return ""
+    return (
+        "and its log is empty, although it has taken part in elections. Do not start it yet: its vote could elect a "
+        "node that lacks committed writes. When the others have a leader, run this check here again."
+    )
+
+
+def _about_other_voters(inspection: Inspection, view: View) -> str:
+    """The cluster that has a leader may have none of the other voters that the files of a voter list."""
+    voters = [member for member in inspection.directory.members if member.role == VOTER]
+    others = [member for member in voters if member != inspection.member]
+    if inspection.member not in voters or not others or not keys(others).isdisjoint(keys(view.members())):
+        return ""
+    return (
+        "and its files list voters that this cluster does not have, so there may be two clusters. Before you start "
+        f"it, {run_health_on([member.address for member in others])}."
+    )
+
+
+def _about_an_old_majority(inspection: Inspection, view: View) -> str:
+    """The former members of a recovered node may be about to elect a leader."""
+    assert inspection.member is not None
+    down = [inspection.member.address, *view.absent(view.voters).down]
+    running = [node.address for node in view.voters if node.address not in down]
+    if not running or len(running) < view.quorum:
+        return ""
+    return (
+        f"and is the only voter by its files. But {listed(running)} may elect a leader of their own, so there may be "
+        "two clusters. Keep this node stopped, because that leader would crash it or overwrite its data. When they "
+        "have a leader, or are stopped, run this check here again."
+    )
+
+
+def _about_a_leader_without_it(inspection: Inspection, view: View, ask: Ask) -> str:
+    """One of the members in its files may have been recovered, or have removed it, although the servers omit that."""
+    own = inspection.member
+    if own is None:
+        return ""
+    members = [member for member in inspection.directory.members if member != own]
+    asked = {node.address for node in view.nodes}
+    unasked = [member.address for member in members if member.address not in asked]
+    for node in [*view.nodes, *(ask(unasked) if unasked else ())]:
+        its_members = keys(node.members)
+        if node.claims_to_lead and its_members & keys(members) and not its_members & keys([own]):
+            return (
+                f"and is not a member any more: {node.address} leads a cluster without it, as after a recovery. Ignore "
+                "the advice above. Do not start it with this data, because it could form a second cluster with other "
+                "former members. Let it join as a new one."
+            )
+    return ""
