@@ -8,8 +8,11 @@ from .statement import Statement
 from .tree import Node, items, leaves, read_tree, split, word_at, written
 
 
-def reading_part(statement: Statement) -> str:
-    """A query that reads what the statement reads; "" if it reads no rows. Upserts and RETURNING are left out."""
+def reading_part(statement: Statement, all_columns: bool = False) -> str:
+    """A query that reads what the statement reads; "" if it reads no rows. Upserts and RETURNING are left out.
+
+    `all_columns`: an UPDATE or a DELETE reads them all, as it does of a view.
+    """
     if statement.verb in ("SELECT", "VALUES"):
         return statement.sql
     target = statement.target
@@ -25,7 +28,7 @@ def reading_part(statement: Statement) -> str:
     while common_tables and not common_tables[-1].is_subquery:
         common_tables.pop()
     if statement.verb in ("UPDATE", "DELETE"):
-        return f"{written(common_tables)} {_of_change(target.sql, rest)}"
+        return f"{written(common_tables)} {_of_change(target.sql, rest, all_columns)}"
     rows = _of_insert(rest)
     if rows and common_tables:
         return f"{written(common_tables)} SELECT * FROM ({rows})"
@@ -48,7 +51,7 @@ def _of_creation(kind: str, rest: list[Node]) -> str:
     return ""
 
 
-def _of_change(table: str, rest: list[Node]) -> str:
+def _of_change(table: str, rest: list[Node], all_columns: bool) -> str:
     parts = split(rest, ("SET", "FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"))
     # Assignments are valid as comparisons, but the names on their left may be ambiguous.
     for columns, *_ in items(dict(parts).get("SET", [])):
@@ -56,7 +59,8 @@ def _of_change(table: str, rest: list[Node]) -> str:
             if column.text != ",":
                 column.text = "NULL"
     clauses = {keyword: written(nodes) for keyword, nodes in parts}
-    sql = f"SELECT {clauses.get('SET', '1')} FROM {table} {clauses['']}"
+    results = clauses.get("SET", "1") + (", *" if all_columns else "")
+    sql = f"SELECT {results} FROM {table} {clauses['']}"
     if "FROM" in clauses:
         sql += f", {clauses['FROM']}"
     return sql + "".join(f" {word} {clauses[word]}" for word in ("WHERE", "ORDER", "LIMIT") if word in clauses)

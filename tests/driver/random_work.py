@@ -36,7 +36,8 @@ class Maker:
 
     def table(self, name):
         actions = f"ON DELETE {self.pick(ACTIONS)} ON UPDATE {self.pick(ACTIONS)}"
-        key = self.sometimes(f"REFERENCES {self.pick(TABLES)} {actions} DEFERRABLE INITIALLY DEFERRED", 0.7)
+        deferred = self.sometimes("DEFERRABLE INITIALLY DEFERRED")
+        key = self.sometimes(f"REFERENCES {self.pick(TABLES)} {actions} {deferred}", 0.7)
         columns = f"""id INTEGER PRIMARY KEY {self.sometimes("ON CONFLICT REPLACE", 0.2)},
             k {self.pick(["INTEGER", "INTEGER", "TEXT", ""])} {key},
             v TEXT {self.sometimes("COLLATE NOCASE", 0.3)}, w"""
@@ -112,7 +113,7 @@ class Maker:
                 join = self.pick(["", "", "LEFT", "CROSS", "FULL" if sqlite3.sqlite_version_info >= (3, 39) else ""])
                 source = f" {join} JOIN {source} {self.sometimes(f'ON {self.condition(names, 0)}', 0.8)}"
             sources += source
-        sources += self.sometimes(f" JOIN json_each({names[0]}.w) JOIN json_tree({names[-1]}.w) AS j", 0.05)
+        sources += self.sometimes(f" JOIN json_each({names[0]}.w) JOIN json_tree(ifnull({names[-1]}.w, '[]')) j", 0.05)
         sources += self.sometimes(" JOIN words('word')", 0.03 if "seen" in tables else 0)
         columns = [self.value(outer + names, depth) for _ in range(width)]
         frame = self.pick(FRAMES)
@@ -153,6 +154,7 @@ class Maker:
                 f"ALTER TABLE {table} DROP COLUMN w",
                 self.trigger(9),
                 "PRAGMA integrity_check",
+                "PRAGMA defer_foreign_keys = 1",
             ]
         )
 

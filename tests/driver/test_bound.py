@@ -78,6 +78,9 @@ def shop():
             CREATE TABLE visits (customer REFERENCES customers, ids);
             CREATE TABLE events (id INTEGER PRIMARY KEY);
             CREATE TABLE empty (n);
+            CREATE TABLE format (id INTEGER PRIMARY KEY, parent REFERENCES format(id));
+            CREATE VIEW ranked AS SELECT id, (SELECT count(*) FROM customers WHERE name < c.name) FROM customers c;
+            CREATE TRIGGER unrank INSTEAD OF DELETE ON ranked BEGIN SELECT 1; END;
             CREATE INDEX by_customer ON orders (customer);
             CREATE INDEX unfit ON visits (customer);  -- the column has no type, so the key cannot use it
             CREATE VIEW totals AS SELECT customer, sum(sum) AS total FROM orders GROUP BY 1;
@@ -112,6 +115,9 @@ def why_long(database, sql, *params, after=()):
         "SELECT name, rank() OVER (ORDER BY name), sum(id) OVER (ORDER BY id) FROM customers",
         "SELECT DISTINCT customer FROM orders",
         "SELECT value FROM shops, json_each(tags)",
+        "SELECT value FROM shops, json_each(coalesce(tags, '[]'))",
+        "SELECT printf('%d * %d', id, 2), group_concat(name) FROM customers WHERE name LIKE 'a%'",
+        "INSERT INTO format VALUES (1, NULL)",
         "WITH ids AS (SELECT value FROM json_each('[1, 2]')) SELECT * FROM events WHERE id IN ids",
         "SELECT m.name, p.name FROM sqlite_master m, pragma_table_info(m.name) p",
         "UPDATE shops SET name = 'x'",
@@ -139,6 +145,10 @@ def test_ordinary_work_is_short(shop, sql):
         ("SELECT count(*) FROM events", "events"),
         ("SELECT count(*) FROM customers WHERE id IN (SELECT id FROM orders WHERE sum > customers.id)", "orders"),
         ("SELECT count(*) FROM visits, json_each(ids) a, json_each(ids) b", "visits"),
+        ("SELECT 1 FROM visits, json_each(coalesce(ids, '[]')) a, json_each(ifnull(ids, '[]')) b", "visits"),
+        ("SELECT 1 FROM visits, json_each(iif(ids > '', ids, '[]'))", "json_each"),
+        ("SELECT max(length(x)) FROM (SELECT group_concat(id) OVER (ORDER BY id) AS x FROM orders)", "orders"),
+        ("DELETE FROM ranked WHERE id > 5", "customers"),
         ("SELECT count(*) FROM shops, json_each(replace(tags, 'a', tags))", "json_each"),
         ("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT max(n) FROM c", "recursive"),
         ("SELECT length(randomblob(1000 * 1000 * 900))", "randomblob"),
@@ -178,9 +188,28 @@ def test_the_changes_of_the_lost_transaction_count(shop, earlier, sql):
     assert why_long(shop, "UPDATE shops SET name = '' WHERE id = 1", after=[earlier]) == ""
 
 
+@pytest.mark.parametrize(
+    ("earlier", "sql"),
+    [
+        (["CREATE TABLE p (id INTEGER PRIMARY KEY)", "CREATE TABLE c (p REFERENCES p)"], "INSERT INTO p VALUES (1)"),
+        (["CREATE TABLE IF NOT EXISTS customers (shop REFERENCES shops)"], "UPDATE shops SET name = ''"),
+        (
+            ["CREATE TRIGGER IF NOT EXISTS stamp AFTER UPDATE ON shops BEGIN SELECT 1; END"],
+            "UPDATE shops SET name = ''",
+        ),
+        (["UPDATE orders SET sum = 0"], f"INSERT INTO shops (name) VALUES {', '.join(['(1)'] * 1000)}"),
+    ],
+    ids=["new tables", "existing table", "existing trigger", "unrelated update"],
+)
+def test_harmless_changes_of_the_lost_transaction_do_not_count(shop, earlier, sql):
+    assert why_long(shop, sql, after=earlier) == ""
+
+
 def test_a_search_of_a_small_full_text_table_is_short_and_its_rebuild_is_not():
     with closing(sqlite3.connect(":memory:")) as database:
         database.executescript("CREATE VIRTUAL TABLE notes USING fts5(body); INSERT INTO notes VALUES ('hello')")
+        database.execute("CREATE TABLE other AS SELECT zeroblob(2000000)")
         assert why_long(database, "SELECT * FROM notes WHERE notes MATCH 'hello' ORDER BY rank") == ""
-        assert why_long(database, "INSERT INTO notes (body) VALUES ('more')") == ""
+        assert why_long(database, "INSERT INTO notes (body) VALUES ('notes')") == ""
+        assert why_long(database, "DELETE FROM notes WHERE rowid = 1") == ""
         assert why_long(database, "INSERT INTO notes (notes) VALUES ('rebuild')") == Facts("notes")

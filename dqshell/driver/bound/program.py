@@ -262,11 +262,18 @@ class Program:
     def _argument_bytes(self, search: Instruction) -> float:
         """The size of a table function's first argument, if that is a literal or a stored value; otherwise infinity."""
         register = search.p3 + 2
+        widest = 0.0
         for one in reversed(self._code[: search.address]):
             if one.opcode == "String8" and one.p2 == register:
-                return len(one.p4 or "")
-            if one.opcode == "Column" and one.p3 == register:
-                return max(map(self._sizes.widest_value, self._roots(one.p1)), default=inf)
-            if one.opcode not in ("Integer", "String8"):
+                widest = max(widest, len(one.p4 or ""))
+            elif one.opcode == "Column" and one.p3 == register:
+                widest = max(widest, max(map(self._sizes.widest_value, self._roots(one.p1)), default=inf))
+            elif one.opcode in ("Integer", "String8", "NotNull"):
+                continue
+            else:
                 break
+            # As in coalesce(), a jump may skip this value, and keep an earlier one.
+            earlier = self._code[: one.address]
+            if not any(one.address < target <= search.address for jump in earlier for target in jump.targets):
+                return widest
         return inf

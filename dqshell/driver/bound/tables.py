@@ -28,6 +28,8 @@ _MAX_MEASURED_BYTES = 100 << 20  # of a database in which the values of a table 
 _MAX_PRAGMA_ROWS = 2000  # for the columns of one table
 _SCHEMA_TABLE = SchemaObject("table", "sqlite_master", "sqlite_master", 1, "")
 _JSON_TABLES = frozenset(("json_each", "json_tree", "jsonb_each", "jsonb_tree"))
+_TABLES_OF_PAGES = ("_data", "_segments", "_segdir")  # of a full-text index
+_ENTRIES_PER_PAGE = 2000
 _SEARCH_MODULES = frozenset(("fts3", "fts4", "fts5", "rtree", "rtree_i32"))
 
 
@@ -71,6 +73,11 @@ class Tables:
     def find(self, name: str) -> SchemaObject | None:
         """A table, a view or an index."""
         return self._by_name.get(name)
+
+    def has(self, kind: str, name: str) -> bool:
+        """Whether the leader has such an object, and the transaction has not dropped it."""
+        candidates = self._triggers if kind == "trigger" else filter(None, [self.find(name)])
+        return any(fold(one.name) == name and not {name, fold(one.table)} & self.altered for one in candidates)
 
     def triggers(self, table: str) -> list[SchemaObject]:
         return [one for one in self._triggers if fold(one.table) == table]
@@ -162,13 +169,22 @@ class Tables:
         rows = inf
         if found is not None:
             if self.is_search_index(found) and not self.is_changed(name):
-                rows = self.database_bytes  # each of its rows takes at least a byte
+                rows = self._rows_of_search_index(found)
         elif name in _JSON_TABLES:
             rows = argument_bytes + 1
         elif name.startswith("pragma_") and name.removeprefix("pragma_") not in SLOW_PRAGMAS:
             rows = _MAX_PRAGMA_ROWS + len(self._by_name)
         if rows > MAX_ROWS:
             raise Unbounded(f"nothing limits the rows of {name!r}")
+        return rows
+
+    def _rows_of_search_index(self, virtual: SchemaObject) -> float:
+        """Its own tables have a row for each of its rows, or pages with many of them. It may also read other tables."""
+        prefix, named = f"{fold(virtual.name)}_", set(map(folded_name, tokens(virtual.sql)))
+        rows = 0.0
+        for name, table in self._by_name.items():
+            if table.is_stored_table and (name.startswith(prefix) or name in named):
+                rows += self.rows(name) * (_ENTRIES_PER_PAGE if name.endswith(_TABLES_OF_PAGES) else 1)
         return rows
 
     def is_search_index(self, virtual: SchemaObject) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from typing import NamedTuple
 
 from ...errors import DatabaseError
@@ -58,7 +58,10 @@ class Work:
         self._tables = tables = Tables(query)
         self._has_foreign_keys = bool(tables.ask("PRAGMA foreign_keys")[0][0])
         self._triggers_recurse = bool(tables.ask("PRAGMA recursive_triggers")[0][0])
-        self._has_new_effects: set[str] = set()  # tables that may have got a trigger or a child in this transaction
+        self._defers_keys = False  # by the PRAGMA
+        self._has_new_triggers: set[str] = set()  # tables that may have got one in this transaction
+        self._has_new_children: set[str] = set()
+        self._may_break_keys = False  # the present statement, even if only for a moment
         self._inserted: Counter[str] = Counter()  # by the present statement
         self._changes = 0
 
@@ -69,6 +72,8 @@ class Work:
 
     def after(self, statement: Statement, times: int = 1) -> None:
         """The transaction has run this statement before. Its time does not count, but its effects do."""
+        if statement.pragma is not None and statement.pragma[0] == "defer_foreign_keys":
+            self._defers_keys = True
         try:
             self.rows_examined(statement, times=times)
         except Unbounded:
@@ -93,14 +98,15 @@ class Work:
         tables = self._tables
         reading = self._reading(statement)  # a write finds its rows before it changes any
         before = tables.inserted
+        self._may_break_keys = False
         for _ in range(_MAX_PASSES):
-            assumed = tables.inserted, dict(tables.rewritten)
+            assumed = tables.inserted, dict(tables.rewritten), self._may_break_keys
             self._inserted, self._changes = Counter(), 0
             rows = times * reading.examined + self._effects(statement, times * reading.results)
             if statement.verb in ("UPDATE", "DELETE") and statement.mentions("select"):
                 rows += times * self._reading(statement).examined  # its subqueries may see the changes
             tables.inserted = before + self._inserted
-            if assumed == (tables.inserted, tables.rewritten):
+            if assumed == (tables.inserted, tables.rewritten, self._may_break_keys):
                 return rows
         raise Unbounded("its triggers fill the tables that they read")
 
@@ -110,7 +116,8 @@ class Work:
         """The bound for finding the rows that a statement returns or changes."""
         if has_other_subqueries(statement):
             raise Unbounded("it has a subquery in an upsert or after RETURNING")
-        if sql := reading_part(statement):
+        target = self._tables.find(fold(statement.target.name)) if statement.target else None
+        if sql := reading_part(statement, all_columns=target is not None and target.kind == "view"):
             return self._query(sql)
         if not statement.changes_rows:
             return QueryBound(1, 1)
@@ -120,9 +127,10 @@ class Work:
         return QueryBound(rows * weight_of_row(statement.sql), rows)
 
     def _query(self, sql: str) -> QueryBound:
-        weight = weight_of_row(self._tables.begin_query(sql))
+        texts = self._tables.begin_query(sql)
         bound = Program(self._tables.ask(f"EXPLAIN {sql}"), self._tables).bound()
-        return bound._replace(examined=max(bound.examined, 1) * weight)
+        rows = max(bound.examined, 1)
+        return bound._replace(examined=rows * weight_of_row(texts, rows))
 
     # What a statement does with its rows.
 
@@ -156,8 +164,10 @@ class Work:
         if table is None or not table.is_virtual:
             return
         # A full-text table takes commands, such as 'rebuild', in the column that has its own name.
-        words = [folded_name(word) for word in tokens(statement.sql)]
-        is_command = statement.verb != "DELETE" and words.count(name) > 1 and "delete" not in words
+        assert statement.target is not None
+        words = [folded_name(word) for word in tokens(statement.sql, statement.target.end)]
+        columns = takewhile(lambda word: word != ")", words) if words[:1] == ["("] else ()
+        is_command = name in columns and "delete" not in words
         if is_command or not self._tables.is_search_index(table):
             raise Unbounded(f"nothing limits the work of {name!r}")
 
@@ -185,13 +195,15 @@ class Work:
             return
         found = self._tables.find(fold(target.name))
         names = set(map(folded_name, words))
-        if statement.verb == "DROP" and found is not None:
-            self._tables.altered.add(fold(found.table))
+        if statement.verb == "DROP":
+            self._tables.altered.add(fold(found.table if found else target.name))
+        elif target.is_conditional and self._tables.has(target.kind, fold(target.name)):
+            return  # IF NOT EXISTS
         elif statement.verb == "ALTER" or (statement.verb, target.kind) == ("CREATE", "trigger"):
             self._tables.altered |= names
-            self._has_new_effects |= names
-        elif self._has_foreign_keys:
-            self._has_new_effects |= {folded_name(name) for word, name in pairwise(words) if word == "REFERENCES"}
+            self._has_new_triggers |= names
+        else:
+            self._has_new_children |= {folded_name(name) for word, name in pairwise(words) if word == "REFERENCES"}
 
     # What a change sets off.
 
@@ -200,7 +212,7 @@ class Work:
         self._changes += 1
         if self._changes > _MAX_CHANGES:
             raise Unbounded("it has too many parts to check")
-        if change.table in self._has_new_effects:
+        if change.table in self._has_new_triggers:
             raise Unbounded("its transaction has changed the schema")
         if change.event == "INSERT":
             self._inserted[change.table] += change.rows  # type: ignore[assignment]
@@ -208,6 +220,8 @@ class Work:
             tables.rewritten[change.table] = tables.rewritten.get(change.table, frozenset()) | change.columns
         table = tables.find(change.table)
         definition = table.sql if table else ""
+        if change.event != "INSERT" or table is None or table.definition.has_foreign_keys:
+            self._may_break_keys = True
         rows = change.rows * _ROWS_PER_WRITE * weight_of_row(definition)
         rows += self._of_triggers(change) + self._of_foreign_keys(change)
         if change.event != "DELETE" and (change.replaces or "REPLACE" in conflict_actions(definition)):
@@ -242,6 +256,10 @@ class Work:
         if not self._has_foreign_keys:
             return 0
         rows = 0.0
+        if change.table in self._has_new_children:  # the leader lacks those, so each row may search all new rows
+            if change.event != "INSERT" or not self._tables.is_known:
+                raise Unbounded("its transaction has changed the schema")
+            rows += change.rows * sum(count for name, count in self._tables.inserted.items() if name != change.table)
         for key in self._tables.schema.foreign_keys_to(change.table):
             if key.fits_parent and self._searches_children(change, key):
                 search = self._query(children_query(key))
@@ -251,7 +269,10 @@ class Work:
 
     def _searches_children(self, change: _Change, key: ForeignKey) -> bool:
         tables = self._tables
-        if change.event == "INSERT":  # only while any row of the database lacks its parent
+        if change.event == "INSERT":  # only while any row lacks its parent, which takes a deferred key to last
+            child = tables.find(fold(key.table))
+            if not (self._defers_keys or child is None or "DEFERRED" in tokens(child.sql)):
+                return self._may_break_keys
             filled = filter(None, map(tables.find, tables.inserted))
             has_new_children = any(table.definition.has_foreign_keys for table in filled)
             return has_new_children or bool(tables.rewritten) or not tables.is_known

@@ -1,12 +1,15 @@
-"""Remember what a session has seen of its own statements, for the retry rule. Nothing here reads their SQL."""
+"""Remember what a session has seen of its own statements, for the retry rule."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from time import monotonic
+from typing import TypeVar
 
 from ...sqltext.statement import Statement
 from .bulk_work import BulkWork
+
+_Value = TypeVar("_Value")
 
 QUICK_SECONDS = 1.0
 """A node that needs less for a request is not missed by the others."""
@@ -19,29 +22,40 @@ _MAX_KEPT_STATEMENTS = 2000
 
 
 class QuickRuns:
-    """The statements that have just finished quickly, and the last batch if it has."""
+    """The statements that have just finished quickly, and the last batch if it has.
+
+    A run speaks for the next one only if the session has done nothing in between whose effect is unknown. A write is
+    known if its SQL has run before, as in a loop. Only its own rows can be counted, and not those of its triggers.
+    """
 
     def __init__(self) -> None:
         self._runs: dict[int, tuple[float, int]] = {}  # when each has ended, and `_rows_changed` before it
+        self._writes: dict[int, None] = {}  # the SQL of recent ones
         self._rows_changed = 0
         self._batch: BulkWork | None = None
 
     def add(self, statement: Statement, values: Sequence[object], seconds: float, rows_changed: int) -> None:
-        """A statement has succeeded."""
+        """A statement other than BEGIN, COMMIT and the like has succeeded."""
+        is_quick = seconds < QUICK_SECONDS
+        if not statement.reads:
+            sql = hash(statement.sql)
+            if not (is_quick and statement.changes_rows and sql in self._writes):
+                self.forget()
+            _keep_recent(self._writes, sql, None)
         key = _key(statement.sql, values)
-        self._runs.pop(key, None)
-        changes_schema = statement.writes and not statement.changes_rows
-        if changes_schema or (seconds >= QUICK_SECONDS and statement.writes):  # its triggers may have changed much
-            self._runs.clear()
-        elif seconds < QUICK_SECONDS:
-            self._runs[key] = monotonic(), self._rows_changed
-            if len(self._runs) > _MAX_RECENT_STATEMENTS:
-                del self._runs[next(iter(self._runs))]
+        if is_quick and (statement.reads or statement.changes_rows):
+            _keep_recent(self._runs, key, (monotonic(), self._rows_changed))
+        else:
+            self._runs.pop(key, None)
         self._rows_changed += rows_changed
+
+    def forget(self) -> None:
+        """The data, the schema or the settings may be different now."""
+        self._runs.clear()
 
     def add_batch(self, batch: BulkWork, seconds_per_request: float) -> None:
         """A batch has succeeded."""
-        self._runs.clear()
+        self.forget()
         self._batch = batch if seconds_per_request < QUICK_SECONDS else None
 
     def has(self, sql: str, values: Sequence[object]) -> bool:
@@ -53,6 +67,13 @@ class QuickRuns:
 
     def has_batch_before(self, batch: BulkWork) -> bool:
         return self._batch is not None and batch.continues(self._batch)
+
+
+def _keep_recent(recent: dict[int, _Value], key: int, value: _Value) -> None:
+    recent.pop(key, None)
+    recent[key] = value
+    if len(recent) > _MAX_RECENT_STATEMENTS:
+        del recent[next(iter(recent))]
 
 
 def _key(sql: str, values: Sequence[object]) -> int:
@@ -74,11 +95,20 @@ class Changes:
         self.statements: list[tuple[str, int]] = []
         self.is_complete = True
         self._characters = 0
+        self._inserts: dict[str, int] = {}  # the place of each INSERT of plain values, whose runs are added up
 
-    def add(self, parts: Sequence[tuple[str, int]], changes_only_rows: bool) -> None:
-        if self.is_complete:
-            self._characters += sum(len(sql) for sql, _ in parts)
-            is_few = len(self.statements) + len(parts) <= _MAX_KEPT_STATEMENTS
-            self.is_complete = is_few and self._characters <= _MAX_KEPT_CHARACTERS
-        if self.is_complete or not changes_only_rows:
-            self.statements += parts
+    def add(self, statement: Statement, parts: Sequence[tuple[str, int]]) -> None:
+        """`parts`: what was sent for the statement."""
+        if not self.is_complete and statement.changes_rows:
+            return
+        for sql, times in parts:
+            place = self._inserts.get(sql)
+            if place is not None:
+                self.statements[place] = sql, self.statements[place][1] + times
+                continue
+            if sql is statement.sql and statement.verb == "INSERT" and not statement.mentions("select"):
+                self._inserts[sql] = len(self.statements)
+            self.statements.append((sql, times))
+            self._characters += len(sql)
+        if len(self.statements) > _MAX_KEPT_STATEMENTS or self._characters > _MAX_KEPT_CHARACTERS:
+            self.is_complete = False

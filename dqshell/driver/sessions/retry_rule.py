@@ -25,7 +25,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
-from ...sqltext.statement import Statement
+from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system.interrupts import sleep
 from ...system.log import Logger
 from ...wire.rows import Page
@@ -79,19 +79,31 @@ class RetryRule:
         self._unsafe = unsafe
         self._quick = QuickRuns()
         self._changes = Changes()
+        self._has_changes = False  # the transaction, after the last statement that has succeeded
+
+    def succeeded(self, statement: Statement, params: Params | BulkWork, had_changes: bool, has_changes: bool) -> None:
+        """Follow the transaction. `has_changes`: it has some after the statement."""
+        self._note_lost_changes(had_changes)
+        if had_changes and statement.control in (ROLLBACK, ROLLBACK_TO):
+            self._quick.forget()
+        self._has_changes = has_changes
+        if has_changes and not (statement.reads or statement.control):
+            if not had_changes:
+                self._changes = Changes()
+            self._changes.add(statement, _parts(statement, params))
+
+    def _note_lost_changes(self, had_changes: bool) -> None:
+        """A transaction may also end by an error, or with its connection."""
+        if self._has_changes and not had_changes:
+            self._quick.forget()
 
     def finished(self, statement: Statement, params: Params | BulkWork, seconds: float, rows_changed: int) -> None:
         """The statement has succeeded, and all its rows have arrived."""
         if isinstance(params, BulkWork):
             self._quick.add_batch(params, seconds / params.requests)
-        elif isinstance(params, (list, tuple)) and not statement.control:
-            self._quick.add(statement, params, seconds, rows_changed)
-
-    def wrote(self, statement: Statement, params: Params | BulkWork, had_changes: bool) -> None:
-        """The statement has made changes in the open transaction."""
-        if not had_changes:
-            self._changes = Changes()
-        self._changes.add(_parts(statement, params), statement.changes_rows)
+        elif not statement.control:
+            values = params if isinstance(params, (list, tuple)) else [object()]  # encoded ones cannot be compared
+            self._quick.add(statement, values, seconds, rows_changed)
 
     def failed(
         self,
@@ -104,6 +116,7 @@ class RetryRule:
         """The statement has failed on this connection."""
         if statement.control or not connection.closed:
             return
+        self._note_lost_changes(had_changes)
         values = params if isinstance(params, (list, tuple)) else ()
         suspect = Suspect(connection.address, (), values, (), self._changes if had_changes else Changes())
         if error.may_have_crashed and self._unsafe:

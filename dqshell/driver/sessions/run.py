@@ -202,12 +202,11 @@ class Run:
     def _after_success(self, result: Result, params: Params | BulkWork) -> None:
         state, statement = self._state, self._statement
         state.counters.succeeded(statement, result)
+        state.retry_rule.succeeded(statement, params, self._sender.had_changes, state.transaction.has_changes)
         if self._sender.unread_rows is None:
             self._note_end(params, result.rows_affected or 0)
         if statement.reads:
             return
-        if state.transaction.has_changes and not statement.control:
-            state.retry_rule.wrote(statement, params, self._sender.had_changes)
         if state.load.is_running and state.link.connection is not None:
             state.load.count(state.link.connection)
         if not state.transaction.is_open and state.link.connection is not None:

@@ -114,7 +114,7 @@ def test_a_blocked_write_may_be_the_fault_of_a_follower_that_every_commit_needs(
     scene.block()
     if is_one_lost:
         scene.sim.down.add(N3)
-    said = scene.run("health", "--write", "db").stdout
+    said = scene.run("health", "--write", "db", "-f", "json").stdout
     assert said == Facts("blocked all writes")
     assert (f"First run `dqshell health` on the machine of {N2}" in said) == is_one_lost
 

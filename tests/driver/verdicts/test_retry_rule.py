@@ -8,7 +8,7 @@ from dqshell.driver import run_transaction
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.pep249.connection import Connection
-from dqshell.errors import NotApplied, Outcome, ReadCutOff, TransactionLost
+from dqshell.errors import IntegrityError, NotApplied, Outcome, ReadCutOff, TransactionLost
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.messages import Failure
 from tests.cli.conftest import on_sim
@@ -179,23 +179,33 @@ def test_keep_going_sends_no_second_long_statement_while_the_node_is_missing(sim
     assert (done.code, sim.rows, sim.count(second)) == (4, [1], is_back), done
 
 
+INSERT = "INSERT OR IGNORE INTO t VALUES (1)"
+FILL = "INSERT OR IGNORE INTO t SELECT n + 2000 * (SELECT count(*) FROM t) FROM wide"
+
+
 @pytest.mark.parametrize(
-    ("meanwhile", "values", "goes_on"),
+    ("before", "meanwhile", "values", "goes_on"),
     [
-        ("SELECT 1", [9], True),
-        ("INSERT INTO t VALUES (1)", [9], True),
-        ("SELECT 1", [10], False),
-        ("INSERT INTO t SELECT n FROM wide", [9], False),
-        ("CREATE TABLE other (n)", [9], False),
-        (61, [9], False),
+        ([], "SELECT 1", [9], True),
+        ([INSERT], INSERT, [9], True),
+        (["BEGIN", INSERT], "COMMIT", [9], True),
+        ([], "SELECT 1", [10], False),
+        ([], 61, [9], False),
+        ([], INSERT, [9], False),  # its triggers may have changed anything
+        ([FILL], FILL, [9], False),
+        ([], "CREATE TABLE other (n)", [9], False),
+        (["PRAGMA foreign_keys = 1"], "PRAGMA foreign_keys = 1", [9], False),
+        (["BEGIN", INSERT], "ROLLBACK", [9], False),
+        (["BEGIN", INSERT], "INSERT OR ROLLBACK INTO t VALUES (1)", [9], False),
     ],
 )
-def test_a_statement_that_has_just_finished_quickly_goes_on(sim, meanwhile, values, goes_on):
+def test_a_statement_that_has_just_finished_quickly_goes_on(sim, before, meanwhile, values, goes_on):
     sql = UNJUDGED.replace("9", "?")
-    session = sim.session()
+    session = sim.session(*before)
     session.run(sql, [9]).fetchall()
     if isinstance(meanwhile, str):
-        session.run(meanwhile).fetchall()
+        with suppress(IntegrityError):
+            session.run(meanwhile).fetchall()
     else:
         sim.clock.sleep(meanwhile)
     sim.fail(sql, BLOCKED)
@@ -213,6 +223,17 @@ def test_ordinary_work_goes_on_at_its_first_run(sim, sql, fault):
     with suppress(TransactionLost):
         run_transaction(connection, lambda _: connection.execute(sql))
     assert (N2 in nodes_that_got(sim, sql)) == (sql != ordinary.RECURSIVE or fault is STOPPED)
+
+
+def test_a_transaction_of_many_equal_inserts_keeps_its_bound(sim):
+    def work(connection):
+        for number in range(2500):
+            connection.execute("INSERT INTO t VALUES (?)", [number])
+        connection.execute("SELECT max(-a) FROM t")
+
+    sim.fail("max(-a)", BLOCKED)
+    run_transaction(Connection(sim.session()), work)
+    assert len(sim.rows) == 2500
 
 
 def test_a_slow_run_is_no_evidence(sim):
