@@ -65,6 +65,11 @@ class LateAdvice(str):
         return self._write(LateAdvice.shell_command)
 
 
+def _beginning_with(caution: str, text: str) -> str:
+    """New advice may have been made by adding to the old, so that it has the caution already."""
+    return text if text.startswith(caution) else f"{caution}\n  {text}".rstrip()
+
+
 class Error(Exception):
     """Any error that dqshell reports.
 
@@ -146,6 +151,8 @@ class Error(Exception):
         if "advice" in replaced:
             replaced.setdefault("asks_for_rollback", False)
         vars(copy).update(vars(self), **replaced)
+        if self.caution and "advice" in replaced and "caution" not in replaced:
+            copy.advice = _beginning_with(self.caution, copy.advice)
         copy.args = self.args
         copy.__cause__ = self.__cause__
         copy.context = ": ".join(part for part in (context, self.context) if part)
@@ -160,7 +167,9 @@ class Error(Exception):
         advice, unless other `advice` is given."""
         other = kind(self.reason, code=self.code, node=self.node, statement=self.statement, advice=advice)
         other.may_have_crashed = self.may_have_crashed
-        other.details, other.caution = self.details, self.caution
+        other.details = self.details
+        if self.caution:
+            other.advice, other.caution = _beginning_with(self.caution, other.advice), self.caution
         other.__traceback__ = self.__traceback__
         return other.amended(*self.effects, context=self.context, partial=self.partial)
 
@@ -181,8 +190,6 @@ class Error(Exception):
         return name if self.code is None else f"{name} (code {self.code})"
 
     def _draw_conclusions(self) -> None:
-        if self.caution and not self.advice.startswith(self.caution):
-            self.advice = f"{self.caution}\n  {self.advice}".rstrip()
         if Effect.PART_IN_DOUBT in self.effects:
             self.outcome, self.exit_code = Outcome.UNKNOWN, ExitCode.UNKNOWN
         # What is known about one part of the work never settles a doubt about another part.

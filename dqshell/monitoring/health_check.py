@@ -106,12 +106,12 @@ def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
     """
     observer = Observer(target, console, with_releases=True, wait=target.wait)
-    view = observer.settled(look_at_all(console, target, needs_members=False))
+    view = observer.settled(look_at_all(console, target, needs_members=False), with_stand_bys=True)
     while view.leader is None and (view.majority_answers or view.unreached_leader):
         reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
         if not observer.countdown.keep_waiting(reason):
             break
-        view = observer.settled(observer.look())
+        view = observer.settled(observer.look(), with_stand_bys=True)
     console.waiting("")
     leaderless = observer.countdown.elapsed if view.leader is None else 0.0
     return view, leaderless

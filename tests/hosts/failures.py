@@ -9,7 +9,7 @@ from tests.hosts.applications import Application, Incus
 from tests.hosts.machines import Host, power_on, wait_for
 
 BALLAST = "/ballast"
-OLD_CERTIFICATE = "/root/old"  # the folder to which a replaced certificate and its key are moved
+OLD_CERTIFICATE = "/srv/old"  # the folder to which a replaced certificate and its key are moved
 
 Failure = Callable[[Application, Host], None]
 

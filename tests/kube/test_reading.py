@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from dqshell.cluster.status.node import View
 from dqshell.driver import Session
 from dqshell.kube import kine
 from dqshell.kube.health import health_findings
@@ -150,10 +151,10 @@ def test_a_compaction_that_has_fallen_behind(live: Running, lag: int, minutes: i
         live.put(lease(BEGUN + minutes * 60))
     live.run("UPDATE sqlite_sequence SET seq = ?", (lag + 1,))
     live.put(_map("shop/a"))
-    problems = health_findings(lambda sql, *params: live.run(sql, params), None).problems
+    problems = health_findings(lambda sql, *params: live.run(sql, params), View([])).problems
     assert [f"{lag:,} revisions behind" in problem for problem in problems] == [True] * is_behind
     live.compact()
-    assert health_findings(lambda sql, *params: live.run(sql, params), None).problems == []
+    assert health_findings(lambda sql, *params: live.run(sql, params), View([])).problems == []
 
 
 @pytest.mark.slow

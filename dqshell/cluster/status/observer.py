@@ -84,12 +84,15 @@ class Observer:
         forget_connections(network, but=[node.address for node in view.nodes])
         return view
 
-    def settled(self, view: View) -> View:
-        """This view, or a later one. Gives a voter or a new stand-by a moment to hear of the leader, once."""
+    def settled(self, view: View, with_stand_bys: bool = False) -> View:
+        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once.
+
+        `with_stand_bys`: also a new stand-by, to get its data. A change must not wait for that, because it is done.
+        """
         deadlines = self._target.cut_off
         while view.leader is not None:
             # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
-            late = [*view.cut_off, *(node for node in view.nodes if node.awaits_data)]
+            late = [*view.cut_off, *(node for node in view.nodes if with_stand_bys and node.awaits_data)]
             now = {node.address: deadlines.get(node.address, Deadline(_HEARD)) for node in late}
             deadlines.clear()
             deadlines.update(now)

@@ -251,7 +251,7 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     sim.kind = kind
     sim.sqlite.execute("BEGIN IMMEDIATE")
     problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))[1]
-    assert (problem, N1 in problem) == (Facts("db", 5), kind.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS))
+    assert (problem, f"restart {N1}" in problem) == (Facts("db", 5), kind.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS))
     assert ("hide" in problem) == ("Do not transfer" in problem) == (kind is V1_18_2)
     assert problem == Facts(f"restart {N1}" if kind is V1_18_2 else "transfer the leadership")
 

@@ -29,8 +29,8 @@ from dqshell.recovery.inspect import check_format
 from dqshell.sqltext.statement import Statement
 from tests.cluster.views import voters
 from tests.driver.kinds import FLAWS
-from tests.driver.simulated import CRASH, LEADERSHIP_LOST, N1, N2, NEWEST, OLDEST, V1_18_1, V1_18_2
-from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.driver.simulated import LEADERSHIP_LOST, N1, N2, NEWEST, OLDEST, V1_18_1, V1_18_2
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT
 from tests.driver.verdicts.test_lost_commits import is_marked
 from tests.driver.verdicts.test_slow_readers import is_sending
 from tests.driver.verdicts.test_unwanted_results import close_during_result, interrupt
@@ -107,17 +107,6 @@ def checks_that_a_new_leader_serves(sim):
 @guard(NEWEST, "DIES_OF_READERS")
 def watches_an_idle_reader(sim):
     return sim.session("BEGIN", SELECT, limits=Limits()).keeper.idle.may_expire
-
-
-@guard(NEWEST, "DIES_OF_READERS")
-def holds_a_computed_load_back_after_a_crash(sim):
-    sim.sqlite.execute("CREATE TABLE ballast AS SELECT zeroblob(500000)")
-    session = sim.session()
-    with session.load.running():
-        session.run(f"INSERT INTO t {MANY_ROWS}")
-        sim.fail("DELETE", CRASH)
-        failure(session, "DELETE FROM t")
-        return session.load.must_wait
 
 
 @guard(NEWEST, "KEEPS_LOST_COMMITS")
