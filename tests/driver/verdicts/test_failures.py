@@ -158,7 +158,8 @@ def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim)
 
 def test_only_an_explain_is_told_that_the_server_explains_no_writes(sim):
     session = sim.session()
-    sim.fail(SELECT, *[Fault(Failure(100, "another row available"))] * 2)
+    for request in SELECT, "EXPLAIN":
+        sim.fail(request, Fault(Failure(100, "another row available")))
     assert [len(failure(session, sql).details) for sql in (SELECT, f"EXPLAIN {SELECT}")] == [0, 1]
 
 
