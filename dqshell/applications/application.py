@@ -22,6 +22,8 @@ from .services import Service
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
 # Columns such as secret_id only refer to a secret.
 _REFERENCE = re.compile(r"(^|_)(id|uuid|type|name)$")
+# The name of a field in JSON, at any depth, unless its value is empty.
+_FILLED_FIELD = re.compile(r'"([\w.-]+)"\s*:(?!\s*(?:""|null))')
 
 
 @dataclass(frozen=True)
@@ -54,6 +56,9 @@ class Application:
     signs: ClassVar[tuple[frozenset[str], ...]] = ()  # its database has all tables of one of these sets
     noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that is written all the time
     secrets: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN that is secret, although its name does not say so
+    secret_settings: ClassVar[tuple[str, ...]] = ()  # the same for the keys in its tables of settings
+    secret_documents: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN with JSON, which is secret if one of its fields is
+    secret_fields: ClassVar[tuple[str, ...]] = ()  # those fields that are secret, although their names do not say so
 
     member_tables: ClassVar[tuple[str, ...]] = ()  # whose columns `members_sql` needs to know
     model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
@@ -206,9 +211,13 @@ class Application:
         """Whether this column of a row is known to contain a password, a token or a private key."""
         if f"{table}.{column}" in self.secrets:
             return True
+        if f"{table}.{column}" in self.secret_documents:
+            fields = _FILLED_FIELD.findall(str(row.get(column)))
+            return any(field in self.secret_fields or _names_a_secret(field) for field in fields)
         if column == "value":  # a table of settings
-            return bool(_SECRET.search(str(row.get("key", ""))))
-        return bool(_SECRET.search(column)) and not _REFERENCE.search(column)
+            key = str(row.get("key", ""))
+            return key in self.secret_settings or bool(_SECRET.search(key))
+        return _names_a_secret(column)
 
     def members_sql(self, tables: Tables) -> str:
         """The query for its own list of members; "" if the `member_tables` are not as we know them."""
@@ -324,6 +333,10 @@ class Application:
 
 PLAIN = Application("", "the program")
 """Any program that is none of the applications."""
+
+
+def _names_a_secret(name: str) -> bool:
+    return bool(_SECRET.search(name)) and not _REFERENCE.search(name)
 
 
 def has_columns(tables: Tables, table: str, columns: str) -> bool:

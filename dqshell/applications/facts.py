@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
@@ -98,14 +99,61 @@ class Listed:
 
 
 @dataclass(frozen=True)
+class CertificateLink:
+    """A table that ties each row of a `TrustTable` to its certificates. Only the newest of those counts."""
+
+    name: str
+    identity_id: str  # its column with an id of the `TrustTable`
+    certificate_id: str  # its column with an id of `certificates`
+    certificates: str  # a table with the columns id, fingerprint and certificate
+
+
+@dataclass(frozen=True)
 class TrustTable:
-    """A table of trusted certificates, with the columns id, type and name."""
+    """A table of those whom the application trusts, with the columns id, type and name."""
 
     name: str
     fingerprint: str  # the column
-    certificate: str  # the column
+    certificate: str | CertificateLink  # the column, or the way to another table
     member_type: int  # in the rows of members; the others are those of clients
     was_run: bool = True  # False if we know it only from the application's source code
+
+    @property
+    def link(self) -> CertificateLink | None:
+        return self.certificate if isinstance(self.certificate, CertificateLink) else None
+
+    @property
+    def columns(self) -> dict[str, set[str]]:
+        """The columns that this form needs, by table."""
+        needed = {self.name: {"id", "type", "name", self.fingerprint}}
+        if isinstance(link := self.certificate, CertificateLink):
+            needed[link.name] = {link.identity_id, link.certificate_id}
+            needed[link.certificates] = {"id", "fingerprint", "certificate"}
+        else:
+            needed[self.name].add(link)
+        return needed
+
+    def is_in(self, tables: Tables) -> bool:
+        """Whether a database keeps its certificates in this form."""
+        return all(columns.issubset(tables.get(table, ())) for table, columns in self.columns.items())
+
+    def certificate_sql(self, row: str) -> str:
+        """The expression for the certificate that the application accepts for the row with this alias, or NULL."""
+        link = self.certificate
+        if isinstance(link, str):
+            return f"{row}.{link}"
+        return (
+            f"(SELECT CASE c.fingerprint WHEN {row}.{self.fingerprint} THEN c.certificate END FROM {link.name} AS link "
+            f"JOIN {link.certificates} AS c ON c.id = link.{link.certificate_id} "
+            f"WHERE link.{link.identity_id} = {row}.id ORDER BY c.id DESC)"
+        )
+
+    @staticmethod
+    def pem_in(stored: object) -> str:
+        """The certificate in a value of `certificate_sql`, which may be JSON; "" if it has none. Raises ValueError."""
+        if isinstance(stored, str) and stored.startswith("{"):
+            stored = json.loads(stored).get("cert")
+        return str(stored or "")
 
 
 @dataclass(frozen=True)
@@ -113,10 +161,15 @@ class Identities:
     """Where an application's database says who its members are. Their own files must agree with that."""
 
     table: str  # with the columns id, name and address, and those of `Listed.version`
-    trust: tuple[TrustTable, ...]  # a release has one of these
+    trust: tuple[TrustTable, ...]  # the forms of its releases, the newest first
+    dependents: frozenset[str]  # tables whose rows go when a trusted certificate goes, and that no member needs
     references: tuple[tuple[str, str, str], ...]  # to a member's id, without a foreign key: table, column, condition
     migrations: str  # the table whose highest `version` is that of the schema
     unclustered: str  # the address of a server that belongs to no cluster
+
+    def trust_in(self, tables: Tables) -> TrustTable | None:
+        """The form in which a database keeps its certificates; None if it is none that we know."""
+        return next((trust for trust in self.trust if trust.is_in(tables)), None)
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,6 @@ It acts as the leader only if that copy says voter (gateway.go, isLeader). Other
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -27,6 +26,7 @@ from ..sqltext.quoting import text_literal
 from ..system.shell_command import shell_command, tool_command
 from .application import Application, has_columns
 from .facts import (
+    CertificateLink,
     FailureDomain,
     Heartbeat,
     Identities,
@@ -53,12 +53,17 @@ _OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
+_LINK = CertificateLink("identities_certificates", "identity_id", "certificate_id", certificates="certificates")
 _IDENTITIES = Identities(
     table="nodes",
     trust=(
-        TrustTable("certificates", "fingerprint", "certificate", member_type=2),
-        # LXD 5.21 to 6.7 has them here, as JSON.
+        TrustTable("identities", "identifier", _LINK, member_type=_MEMBER_IDENTITY, was_run=False),  # since LXD 6.8
+        # LXD 5.21 to 6.7 has them as JSON.
         TrustTable("identities", "identifier", "metadata", member_type=_MEMBER_IDENTITY, was_run=False),
+        TrustTable("certificates", "fingerprint", "certificate", member_type=2),  # LXD 5.0, and Incus
+    ),
+    dependents=frozenset(
+        ["certificates_projects", "identities_projects", "identities_auth_groups", "operations", "operations_resources"]
     ),
     references=(("warnings", "entity_id", "entity_type_code = 10"),),
     migrations="schema",
@@ -85,6 +90,11 @@ class _Family(Application):
     )
     signs = (frozenset(["nodes", "nodes_roles"]),)
     noise = ("nodes.heartbeat",)
+    secrets = ("secrets.value",)
+    secret_settings = ("acme.provider.environment", "acme.eab.hmac")
+    # A pending identity has its trust token there. An operation has its join token, or the secrets of its websockets.
+    secret_documents = ("identities.metadata", "operations.metadata", "operations.inputs")
+    secret_fields = ("fds", "control", "fs", "criu")
     member_tables = (
         "nodes",
         "nodes_roles",
@@ -161,8 +171,6 @@ class _Family(Application):
 
     def member(self, row: Sequence[Any]) -> Listed:
         id, name, address, schema, extensions, state, roles, certificate, domain_id, domain_name, *heartbeat = row
-        if certificate and certificate.startswith("{"):  # from the table identities
-            certificate = json.loads(certificate).get("cert")
         version = {}
         if schema is not None:
             version = {"schema": int(schema), "api_extensions": int(extensions)}
@@ -175,7 +183,7 @@ class _Family(Application):
             str(address),
             is_pending=state == _PENDING,
             version=version,
-            certificate=str(certificate or ""),
+            certificate=TrustTable.pem_in(certificate),
             roles=frozenset(int(role) for role in (roles or "").split(",") if role),
             row=int(id),
             silence=None if last_heartbeat is None else leader_now - last_heartbeat,
@@ -287,29 +295,11 @@ class _Incus(_Family):
 
 def _certificate_sql(tables: Tables) -> str:
     """The expression for the certificate of the member `n`."""
-    if "identities_certificates" in tables:
-        return _linked_certificate_sql(tables)
-    for trust in _IDENTITIES.trust:
-        if has_columns(tables, trust.name, f"type name {trust.certificate}"):
-            condition = f"type = {trust.member_type} AND name = n.name"
-            return f"(SELECT {trust.certificate} FROM {trust.name} WHERE {condition} ORDER BY rowid DESC)"
-    return "NULL"
-
-
-def _linked_certificate_sql(tables: Tables) -> str:
-    """The same since LXD 6.8. An identity may have several certificates, and its identifier names the present one."""
-    needed = {
-        "identities": "id type name identifier",
-        "identities_certificates": "identity_id certificate_id",
-        "certificates": "id fingerprint certificate",
-    }
-    if not all(has_columns(tables, table, columns) for table, columns in needed.items()):
+    trust = _IDENTITIES.trust_in(tables)
+    if trust is None:
         return "NULL"
-    return (
-        "(SELECT c.certificate FROM identities AS i JOIN identities_certificates AS link ON link.identity_id = i.id "
-        f"JOIN certificates AS c ON c.id = link.certificate_id WHERE i.type = {_MEMBER_IDENTITY} AND i.name = n.name "
-        "ORDER BY i.id DESC, c.fingerprint = i.identifier DESC, c.id DESC)"
-    )
+    condition = f"t.type = {trust.member_type} AND t.name = n.name"
+    return f"(SELECT {trust.certificate_sql('t')} FROM {trust.name} AS t WHERE {condition} ORDER BY t.id DESC)"
 
 
 def _heartbeat_sql(tables: Tables) -> str:

@@ -1,15 +1,15 @@
 """Make the statements that give the members in a copy of a backup the identities that they have now.
 
 A member finds its row by its address when it starts, and remembers the id. Its node in dqlite has the same id.
-The others let it in only if the database has its certificate. All else about it, such as its roles, its groups and its
-instances, is data, and stays as the backup has it.
+The others let it in only if the database has its certificate (see certificate_edits.py). All else about it, such as its
+roles, its groups and its instances, is data, and stays as the backup has it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ..applications.facts import Identities, TrustTable
+from ..applications.facts import Identities
 from ..driver import Value
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaReader
@@ -33,23 +33,6 @@ def lower_versions(table: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
         for column, number in new.version.items():
             if old.version.get(column, 0) > number:
                 yield f"UPDATE {table} SET {column} = ? WHERE id = ?", [number, old.row]
-
-
-def replace_certificates(trust: TrustTable, saved: Roster, live: Roster, pairs: Sequence[Pair]) -> Iterator[Edit]:
-    """Add those that the backup lacks, in place of the former ones of the same members."""
-    former_names: dict[Value, Value] = {new.name: old.name for old, new in pairs}
-    added = {key: row for key, row in live.certificates.items() if key not in saved.certificates}
-    names = {former_names.get(row["name"], row["name"]) for row in added.values()}
-    replaced = [key for key, row in saved.certificates.items() if row["name"] in names and key not in live.certificates]
-    for key in [*replaced, *added]:  # a new member may have been a client before
-        yield f"DELETE FROM {trust.name} WHERE {trust.fingerprint} = ?", [key]
-    for key, row in live.certificates.items():
-        if key in added:
-            columns = [column for column in row if column in saved.tables[trust.name]]
-            into = f"{trust.name} ({', '.join(map(quoted, columns))})"
-            yield f"INSERT INTO {into} VALUES ({', '.join('?' * len(columns))})", [row[column] for column in columns]
-        elif row["name"] != saved.certificates[key]["name"]:
-            yield f"UPDATE {trust.name} SET name = ? WHERE {trust.fingerprint} = ?", [row["name"], key]
 
 
 def renumber(identities: Identities, saved: Roster, pairs: Sequence[Pair], schema: SchemaReader) -> Iterator[Edit]:

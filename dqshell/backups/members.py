@@ -10,6 +10,7 @@ what it has read before, so the harm may show only at its next start.
     is only in the file                   a warning               a warning
 
 A member that the file lacks cannot simply be kept: it would have no settings for the file's storage pools and networks.
+Whatever is kept is read back from the edited copy before anything is loaded (see member_readback.py).
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ from ..errors import Refused
 from ..system.shell_command import shell_command
 from ..wording import listed
 from . import member_edits
+from .certificate_edits import CertificateEdits
+from .member_readback import edit_and_check
 from .restore import content_of
 from .roster import Pair, Roster, identity, pair_up, read_roster
 from .sqlite_file import SqliteFile
@@ -150,22 +153,27 @@ class MemberCheck:
             "API versions": list(member_edits.lower_versions(identities.table, pairs)),
             "ids": list(member_edits.renumber(identities, saved, pairs, self._source.schema)),
         }
-        if live.trust is None:
-            self._warn(
-                f"not checked: whether {file} has the members' certificates, since they were not found in "
-                f"{self._application.database}. If it has others, the members will refuse each other"
-            )
-        elif live.trust == saved.trust:
-            edits["certificates"] = list(member_edits.replace_certificates(live.trust, saved, live, pairs))
+        if live.trust and live.trust == saved.trust:
+            certificates = CertificateEdits(identities, live.trust, self._source, saved)
+            edits["certificates"] = list(certificates.replace(live, pairs))
         elif not live.certificates.keys() <= saved.certificates.keys():
             raise _refusal(
                 f"{file} lacks the members' certificates, and its release of {title} keeps them in another form",
                 "Build the cluster with the release that made the backup, restore it there, and upgrade afterwards.",
             )
+        all_edits = [edit for statements in edits.values() for edit in statements]
+        if fault := edit_and_check(self._source, all_edits, self._application, saved, live):
+            raise self._cannot_keep(fault, saved, pairs)
+        # If the members are otherwise unchanged, their certificates were deleted, and the backup brings them back.
+        brings_them_back = live.trust == saved.trust and saved.has_certificates and not all_edits
+        if not live.has_certificates and not brings_them_back:
+            self._warn(
+                f"not checked: whether {file} has the members' certificates, since they were not found in "
+                f"{self._application.database}. If it has others, the members will refuse each other"
+            )
         kept = [what for what, statements in edits.items() if statements]
         if not kept:
             return
-        self._source.amend([edit for statements in edits.values() for edit in statements])
         text = f"the members of {title} keep their present {listed(kept)}, which differ from those in {file}"
         for old, new in pairs:
             if old.name != new.name:
@@ -173,6 +181,17 @@ class MemberCheck:
         if live.trust and not live.trust.was_run:
             text += f". That was not tested with this release of {title}"
         self._warn(text)
+
+    def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
+        advice = (
+            "Use a backup that was made with the present members, or bring back the old cluster with "
+            "`dqshell recover`, from an archive or from the files of one of its members."
+        )
+        if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
+            names = listed([member.name for member in saved.members if not member.is_pending])
+            advice += f" If a name is in the way, build the cluster again with the members {names}."
+        what = f"the members of {self._application.title} cannot keep their identities with {self._source.name}"
+        return _refusal(f"{what}: {fault}", advice + self._how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:

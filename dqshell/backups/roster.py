@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from ..applications import Application
@@ -12,9 +13,28 @@ from ..cluster.status.application_members import tables_of, tables_sql
 from ..driver import Value
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import Query
+from .stray_certificates import Stray, find_strays
 
 Pair = tuple[Listed, Listed]
 """A member as a backup has it, and as it is now."""
+
+
+Row = Mapping[str, Value]
+"""The values of a row by column, without its id."""
+
+
+@dataclass(frozen=True)
+class Trusted:
+    """A member's entry in the table of those whom the application trusts."""
+
+    row: Row
+    pem: str  # the certificate that the application accepts for it; "" if there is none
+    linked: Sequence[Row] = ()  # its rows in a separate table of certificates, the oldest first
+
+    @property
+    def name(self) -> Value:
+        """That of the member when it joined. Renaming the member does not change it."""
+        return self.row["name"]
 
 
 @dataclass
@@ -25,7 +45,17 @@ class Roster:
     members: list[Listed]
     schema: int = 0  # its version; 0 if unknown
     trust: TrustTable | None = None
-    certificates: dict[Value, Mapping[str, Value]] = field(default_factory=dict)  # rows without ids, by fingerprint
+    certificates: dict[Value, Trusted] = field(default_factory=dict)  # by fingerprint
+    strays: Sequence[Stray] = ()  # what looks like the members' certificates in other places
+
+    @property
+    def has_certificates(self) -> bool:
+        """Whether any certificate of a member was found in a form that we know."""
+        return any(entry.pem for entry in self.certificates.values())
+
+    def pem(self, fingerprint: Value) -> str:
+        """The certificate with which a member of this fingerprint is let in; "" if it is not."""
+        return self.certificates[fingerprint].pem if fingerprint in self.certificates else ""
 
 
 def identity(member: Listed) -> tuple[object, ...]:
@@ -48,14 +78,37 @@ def read_roster(query: Query, application: Application) -> Roster | None:
         return roster
     if has_columns(tables, migrations, "version"):
         [(roster.schema,)] = query(f"SELECT CAST(ifnull(max(version), 0) AS INTEGER) FROM {migrations}", [])
-    for trust in application.identities.trust:
-        if has_columns(tables, trust.name, f"id type name {trust.fingerprint} {trust.certificate}"):
-            columns = [column for column in tables[trust.name] if column != "id"]
-            selected = ", ".join(f"+{quoted(column)}" for column in columns)  # servers convert by a declared type
-            found = query(f"SELECT {selected} FROM {trust.name} WHERE type = {trust.member_type} ORDER BY id", [])
-            rows = [dict(zip(columns, row, strict=True)) for row in found]
-            roster.trust, roster.certificates = trust, {row[trust.fingerprint]: row for row in rows}
+    roster.trust = application.identities.trust_in(tables)
+    if roster.trust:
+        roster.certificates = _read_trusted(query, tables, roster.trust)
+    roster.strays = find_strays(query, application.identities.table, roster.members, roster.certificates)
+    if roster.trust and roster.has_certificates:
+        roster.strays = [stray for stray in roster.strays if stray.table not in roster.trust.columns]
     return roster
+
+
+def _read_trusted(query: Query, tables: Tables, trust: TrustTable) -> dict[Value, Trusted]:
+    def rows(table: str, first: str, rest: str) -> list[tuple[Value, Row]]:
+        """The value of the expression `first`, with each row of the table, whose alias is `r`."""
+        columns = [column for column in tables[table] if column != "id"]
+        selected = ", ".join(f"+r.{quoted(column)}" for column in columns)  # servers convert by a declared type
+        found = query(f"SELECT +{first}, {selected} FROM {table} AS r {rest} ORDER BY r.id", [])
+        return [(value, dict(zip(columns, values, strict=True))) for value, *values in found]
+
+    linked: list[tuple[Value, Row]] = []
+    if link := trust.link:
+        joins = (
+            f"JOIN {link.name} AS link ON link.{link.certificate_id} = r.id "
+            f"JOIN {trust.name} AS t ON t.id = link.{link.identity_id} WHERE t.type = {trust.member_type}"
+        )
+        linked = rows(link.certificates, f"t.{trust.fingerprint}", joins)
+    trusted = {}
+    for stored, row in rows(trust.name, trust.certificate_sql("r"), f"WHERE r.type = {trust.member_type}"):
+        fingerprint, pem = row[trust.fingerprint], ""
+        with suppress(ValueError):
+            pem = trust.pem_in(stored)
+        trusted[fingerprint] = Trusted(row, pem, [one for owner, one in linked if owner == fingerprint])
+    return trusted
 
 
 def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]:

@@ -27,6 +27,10 @@ _SETTINGS = ("user_version", "application_id")
 _OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
+class EditRejected(Error):
+    """A constraint or a trigger of the file has refused a statement of `amend`."""
+
+
 class StoredTable:
     """A table of the file, with what is needed to restore it."""
 
@@ -122,6 +126,8 @@ class SqliteFile:
             original.backup(self._connection)
             for sql, params in statements:
                 self._connection.execute(sql, params)
+        except sqlite3.IntegrityError as error:
+            raise EditRejected(str(error)) from None
         except sqlite3.Error as error:
             raise Error(
                 f"cannot change a temporary copy of {self.name}: {error}", advice="Nothing was restored."
