@@ -124,9 +124,10 @@ class TrustTable:
 
     @property
     def columns(self) -> dict[str, set[str]]:
-        """The columns that this form needs, by table."""
-        needed = {self.name: {"id", "type", "name", self.fingerprint}}
+        """The columns in which a member's certificate is looked up, by table."""
+        needed = {self.name: {"type", "name"}}
         if isinstance(link := self.certificate, CertificateLink):
+            needed[self.name] |= {"id", self.fingerprint}
             needed[link.name] = {link.identity_id, link.certificate_id}
             needed[link.certificates] = {"id", "fingerprint", "certificate"}
         else:

@@ -299,7 +299,7 @@ def _certificate_sql(tables: Tables) -> str:
     if trust is None:
         return "NULL"
     condition = f"t.type = {trust.member_type} AND t.name = n.name"
-    return f"(SELECT {trust.certificate_sql('t')} FROM {trust.name} AS t WHERE {condition} ORDER BY t.id DESC)"
+    return f"(SELECT {trust.certificate_sql('t')} FROM {trust.name} AS t WHERE {condition} ORDER BY t.rowid DESC)"
 
 
 def _heartbeat_sql(tables: Tables) -> str:

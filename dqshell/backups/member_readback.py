@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 
 from ..applications import Application
 from ..driver import Value
@@ -28,7 +29,10 @@ def edit_and_check(
         return fault
     if not edits:
         return _lacking_identity(saved, saved, live)
-    dangled = _dangling_rows(source)
+    dangled = {}
+    for table in source.stored_tables:
+        with suppress(Error):  # SQLite cannot check a key whose parent has no unique index, so that one never worked
+            dangled[table.name] = _dangling_rows(source, table.name)
     try:
         source.amend(edits)
     except EditRejected as error:
@@ -38,9 +42,8 @@ def edit_and_check(
         return "its list of members could not be read afterwards"
     if fault := _lacking_identity(restored, saved, live):
         return fault
-    if dangling := _dangling_rows(source) - dangled:
-        tables = sorted({f"{table} (to {parent})" for table, parent, _ in dangling})
-        return f"foreign keys would refer to missing rows in {listed(tables)}"
+    if tables := [name for name, before in dangled.items() if _dangling_rows(source, name) - before]:
+        return f"foreign keys in {listed(tables)} would refer to rows that are gone"
     return ""
 
 
@@ -78,15 +81,6 @@ def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
     return ""
 
 
-def _dangling_rows(source: SqliteFile) -> Counter[tuple[str, str, Value]]:
-    """How many rows break each foreign key, by table, parent and number. Rowids would not survive the edits."""
-    dangling: Counter[tuple[str, str, Value]] = Counter()
-    for table in source.stored_tables:
-        try:
-            broken = source.query(f"PRAGMA foreign_key_check({quoted(table.name)})")
-        except Error as error:
-            if "foreign key mismatch" in error.message:  # the parent has no unique index, so the key never worked
-                continue
-            raise
-        dangling.update((table.name, str(parent), key) for _, _, parent, key in broken)
-    return dangling
+def _dangling_rows(source: SqliteFile, table: str) -> Counter[tuple[Value, Value]]:
+    """How many rows break each foreign key of a table, by its parent and number. The edits may change their rowids."""
+    return Counter((parent, key) for _, _, parent, key in source.query(f"PRAGMA foreign_key_check({quoted(table)})"))

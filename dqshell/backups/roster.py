@@ -78,9 +78,9 @@ def read_roster(query: Query, application: Application) -> Roster | None:
         return roster
     if has_columns(tables, migrations, "version"):
         [(roster.schema,)] = query(f"SELECT CAST(ifnull(max(version), 0) AS INTEGER) FROM {migrations}", [])
-    roster.trust = application.identities.trust_in(tables)
-    if roster.trust:
-        roster.certificates = _read_trusted(query, tables, roster.trust)
+    trust = application.identities.trust_in(tables)
+    if trust and has_columns(tables, trust.name, f"id {trust.fingerprint}"):
+        roster.trust, roster.certificates = trust, _read_trusted(query, tables, trust)
     roster.strays = find_strays(query, application.identities.table, roster.members, roster.certificates)
     if roster.trust and roster.has_certificates:
         roster.strays = [stray for stray in roster.strays if stray.table not in roster.trust.columns]
