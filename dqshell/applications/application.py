@@ -15,7 +15,7 @@ from ..data_directory.files import Folder
 from ..errors import ConfigurationError
 from ..system.shell_command import shell_command
 from .facts import Identities, Listed, Recovered, Tables, UpgradeRequest
-from .member_files import MemberFiles, app_files
+from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
 # Names of columns and of settings whose values are secret, in every application.
@@ -49,6 +49,7 @@ class Application:
     files: ClassVar[MemberFiles] = MemberFiles(
         public=app_files(),
         secret=("*.key",),
+        lasting=lasting_app_files(),
         elsewhere="its settings, its other files, and certificates outside its data directory",
         is_tested=True,
     )

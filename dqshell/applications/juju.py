@@ -19,7 +19,7 @@ from ..system import small_files
 from ..system.shell_command import shell_command
 from .application import Application, force_if, has_columns
 from .facts import Listed, MemberState, Phase, Tables
-from .member_files import MemberFiles, app_files
+from .member_files import MemberFiles, app_files, lasting_app_files
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
 _ALIVE, _DYING, _DEAD = 0, 1, 2  # in controller_node.life_id
@@ -42,7 +42,15 @@ class Juju(Application):
         public=app_files(data),
         secret=("runtime.conf", "agents/*/*.conf", "system-identity", "server.pem"),
         needed=("*.conf",),
-        elsewhere="its agents' programs, its object store, and MongoDB",
+        lasting=(
+            *lasting_app_files(data),
+            "runtime.conf",
+            "agents/machine-*/agent.conf",
+            "agents/controller-*/agent.conf",
+            "system-identity",
+            "server.pem",
+        ),
+        elsewhere="its agents' programs, its object store, MongoDB, and the snap's common/agents/*/controller.conf",
     )
     signs = (frozenset(["controller_node"]), frozenset(["change_log", "change_log_namespace"]))
     noise = ("lease.start", "lease.expiry", "change_log", "change_log_witness")

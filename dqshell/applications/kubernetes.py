@@ -13,7 +13,7 @@ from ..config.schema import Setting
 from ..system.shell_command import shell_command, tool_command
 from .application import Application, force_if
 from .facts import Recovered
-from .member_files import MemberFiles, app_files
+from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
 _BACKEND = "var/kubernetes/backend"
@@ -62,10 +62,18 @@ class _MicroK8s(Kubernetes):
     control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
     files = MemberFiles(
         _BACKEND,
-        public=(*app_files(_BACKEND), "certs/*.crt", "certs/*.template"),
-        secret=(f"{_BACKEND}/*.key", "certs/*.key", "credentials/*", "args/*"),  # arguments may have passwords
+        public=(*app_files(_BACKEND), "certs/*.crt", "certs/*.template", "var/lock/no-*"),
+        secret=(f"{_BACKEND}/*.key", "certs/*.key", "credentials/*", "args/**"),  # arguments may have passwords
         needed=(f"{_BACKEND}/cluster.crt", f"{_BACKEND}/cluster.key", "certs/ca.crt", "certs/ca.key"),
-        elsewhere="the contents of volumes and images",
+        lasting=(
+            *lasting_app_files(_BACKEND),
+            "certs/serviceaccount.key",
+            "credentials/client.config",
+            "args/k8s-dqlite",
+            "args/kube-apiserver",
+            "args/kubelet",
+        ),
+        elsewhere="the contents of volumes and images, add-ons' own files, and var/lock/ except its switches no-*",
     )
 
     def _whole_snap(self) -> Service:
@@ -86,6 +94,7 @@ class _Canonical(Kubernetes):
         public=app_files(),
         secret=("*.key",),
         needed=("cluster.crt", "cluster.key"),
+        lasting=lasting_app_files(),
         elsewhere="the cluster k8sd, /etc/kubernetes, the services' arguments, and the contents of volumes and images",
     )
 

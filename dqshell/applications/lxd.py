@@ -80,7 +80,7 @@ class _Family(Application):
     beside = f"../{_LOCAL}"
     files = MemberFiles(
         data,
-        public=(f"database/{_LOCAL}", "server.crt", "cluster.crt", "server.ca", "cluster.ca", "ca.crl"),
+        public=(f"database/{_LOCAL}", "server.uuid", "server.crt", "cluster.crt", "server.ca", "cluster.ca", "ca.crl"),
         secret=("server.key", "cluster.key"),
         databases=(f"database/{_LOCAL}",),
         needed=(f"database/{_LOCAL}", "server.crt", "server.key"),

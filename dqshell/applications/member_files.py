@@ -6,6 +6,9 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fnmatch import filter as matching
+from fnmatch import fnmatchcase
+
+EVERYTHING_BELOW = "/**"  # as the end of a pattern: all files in a folder, and in the folders below it
 
 
 @dataclass(frozen=True)
@@ -18,13 +21,27 @@ class MemberFiles:
     databases: tuple[str, ...] = ()  # those of the files that SQLite may be writing
     needed: tuple[str, ...] = ()  # patterns of those without which it does not come back
     needed_in_cluster: tuple[str, ...] = ()  # the same, but a server that is not clustered lacks them
+    lasting: tuple[str, ...] = ()  # patterns of those that not every member has, but that are never removed on purpose
+    member_records: str = ""  # the pattern of the files that each have the address of one member
     elsewhere: str = ""  # what is neither in these files nor in the database, in words
     is_tested: bool = False  # a test brings the real application back from these files
 
+    def is_secret(self, path: str) -> bool:
+        """Whether a file of the member is secret by its name."""
+        return any(fnmatchcase(path, pattern) for pattern in self.secret)
+
+    def is_in_free_folder(self, path: str) -> bool:
+        """Whether a path is in a subfolder of a folder that is kept whole. Users may put anything there."""
+        whole = [pattern for pattern in self.public + self.secret if pattern.endswith(EVERYTHING_BELOW)]
+        return any(fnmatchcase(path, f"{pattern}/*") for pattern in whole)
+
+    def required(self, is_clustered: bool) -> tuple[str, ...]:
+        """The patterns of the files without which this kind of server does not come back."""
+        return self.needed + self.needed_in_cluster if is_clustered else self.needed
+
     def absent(self, present: Sequence[str], is_clustered: bool = True) -> list[str]:
         """The needed files that are not among these."""
-        needed = self.needed + self.needed_in_cluster if is_clustered else self.needed
-        return [pattern for pattern in needed if not matching(present, pattern)]
+        return [pattern for pattern in self.required(is_clustered) if not matching(present, pattern)]
 
     def root_of(self, directory: str) -> str:
         """The root that a data directory is in; "" if it is in none, as a copy may be."""
@@ -40,3 +57,8 @@ def app_files(data: str = "") -> tuple[str, ...]:
     """The patterns of the public files that programs of go-dqlite's `app` have in their data directory."""
     names = ("info.yaml", "cluster.yaml", "localnode.yaml", "tuning.yaml", "failure-domain", "*.crt")
     return tuple(os.path.join(data, name) for name in names)
+
+
+def lasting_app_files(data: str = "") -> tuple[str, ...]:
+    """Those files in the data directory that a program of go-dqlite's `app` never removes."""
+    return tuple(os.path.join(data, name) for name in ("info.yaml", "cluster.yaml", "cluster.crt", "cluster.key"))

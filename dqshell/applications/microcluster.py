@@ -25,7 +25,7 @@ from ..system.shell_command import tool_command
 from .application import Application, force_if, has_columns
 from .facts import Listed, MemberState, Phase, Recovered, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
-from .member_files import MemberFiles, app_files
+from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
@@ -47,6 +47,8 @@ class Microcluster(Application):
         public=(*app_files(data), _DAEMON, f"{_TRUSTSTORE}/*.yaml", "*.crt", "*.ca", "certificates/*.crt"),
         secret=("*.key", "certificates/*.key"),
         needed=(_DAEMON, f"{_TRUSTSTORE}/*.yaml", "server.crt", "server.key", "cluster.crt", "cluster.key"),
+        lasting=lasting_app_files(data),
+        member_records=f"{_TRUSTSTORE}/*.yaml",
         elsewhere="the data and settings of the services that it manages",
     )
     signs = (frozenset([_MEMBERS]), frozenset([_OLD_MEMBERS]))

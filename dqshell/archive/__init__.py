@@ -5,6 +5,7 @@ the code that reads a node's directory reads an archive, too (see recovery/packe
 
     copying        copies the new entries and snapshots of a node
     member         keeps the application's own files of that node, such as its certificates
+    setbacks       which of those must not replace the saved ones
     store          writes, merges and removes the files of an archive
     retention      whether runs are frequent enough, and what --keep removes
     survey         tells what an archive has and lacks

@@ -64,7 +64,8 @@ class Store:
         except OSError:
             pass  # a network share without locks
         names = set(os.listdir(self.path))
-        leftovers = {name for name in names if name.endswith(f"{SUFFIX}.partial") or name == f"{_TERM.file}.partial"}
+        leftovers = {name for name in names if name.endswith(f"{SUFFIX}.partial")}
+        leftovers |= names & {f"{_TERM.file}.partial", f"{MEMBER}.partial"}  # the second may have private keys
         if not is_packed(self.path) and (others := names - leftovers - {_TERM.file, MEMBER, _LOST_AND_FOUND}):
             raise Error(
                 f"{self.path} contains other files, such as {min(others)!r}",

@@ -11,6 +11,7 @@ import os
 import zlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from io import BytesIO
 from time import time
 from typing import BinaryIO, cast
@@ -19,6 +20,7 @@ from .. import applications
 from ..applications import PLAIN, Application
 from ..data_directory.files import Folder
 from .database_copies import Copies
+from .member_flaws import Flaw, Grade, flaw_of, has_known_form, misfits, partner_of
 
 MEMBER = "member.tar.gz"
 
@@ -42,7 +44,7 @@ class SavedMember:
     root: str  # the directory that the paths of the files are relative to
     owner: str  # of the data directory
     files: Mapping[str, SavedFile]  # by path; at least one
-    withheld: Sequence[str]  # the paths of the secret files that it has, too
+    withheld: Sequence[str]  # the paths of the files that it has, too: secret ones, and those that could not be saved
 
     @property
     def application(self) -> Application:
@@ -51,7 +53,33 @@ class SavedMember:
     @property
     def absent(self) -> list[str]:
         """The needed files that the member itself did not have."""
-        return self.application.files.absent([*self.files, *self.withheld], is_clustered=bool(self.address))
+        return self.application.files.absent(self.paths, is_clustered=bool(self.address))
+
+    @property
+    def paths(self) -> list[str]:
+        """All files that the member had, whether they are saved or withheld."""
+        return sorted([*self.files, *self.withheld])
+
+    @property
+    def contents(self) -> dict[str, bytes]:
+        return {path: file.content for path, file in self.files.items()}
+
+    def unusable(self) -> dict[str, Flaw]:
+        """The flaws of those saved files that the member depends on. Raises OSError, MachineError.
+
+        These are the needed files, the pairs of a key and a certificate, and other keys. A file that is only named like
+        a key may be any secret of a program that we do not know, so it counts only if it is damaged.
+        """
+        needed = self.application.files.required(is_clustered=bool(self.address))
+        paths = set(self.paths)
+        found = misfits(self.contents)
+        for path, content in self.contents.items():
+            is_needed = partner_of(path) in paths or any(fnmatchcase(path, pattern) for pattern in needed)
+            if has_known_form(path) and (is_needed or path.endswith(".key")):
+                flaw = flaw_of(path, content)
+                if flaw and (is_needed or flaw.grade < Grade.UNKNOWN):
+                    found[path] = flaw
+        return dict(sorted(found.items()))
 
     def encode(self) -> bytes:
         import tarfile
@@ -104,10 +132,10 @@ def _decode(packed: bytes) -> SavedMember:
 
 
 def lacking_files(application: Application, saved: SavedMember | None) -> list[str]:
-    """The files of a member that an archive does not have."""
+    """The files of a member that an archive does not have, or has only in an unusable state."""
     if saved is None or saved.application.files != application.files:
         return application.files.absent([])
-    return [*saved.absent, *saved.withheld]
+    return [*saved.absent, *saved.withheld, *saved.unusable()]
 
 
 def application_in(copies: Copies) -> Application:

@@ -10,7 +10,9 @@ import sqlite3
 import subprocess
 from contextlib import closing
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -20,6 +22,7 @@ from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.recovery.other_members import Answers
 from dqshell.recovery.saved_member import MEMBER, SavedFile, read_member
+from tests import certificates
 from tests.archive.recorded_node import THREE
 from tests.cli.program import Finished, within
 from tests.config import machines
@@ -34,6 +37,29 @@ KEYS = ["cluster.key", "server.key"]
 PROMISE = "leads within seconds"
 
 
+@cache
+def pem_pair(name: str) -> tuple[str, str]:
+    """A certificate and its key, which are the same for the same name."""
+    with TemporaryDirectory() as home:
+        pair = certificates.make(Path(home), name)
+        return Path(pair.cert).read_text("ascii"), Path(pair.key).read_text("ascii")
+
+
+def write_pair(root: Path, stem: str, name: str = "first") -> None:
+    for extension, text in zip(("crt", "key"), pem_pair(name), strict=True):
+        write(root, f"{stem}.{extension}", text)
+
+
+def sound_content(path: str) -> str:
+    """What a file of a member with this name may contain."""
+    certificate, key = pem_pair("first")
+    if path.endswith((".crt", ".key", ".pem", "system-identity")):
+        return {".crt": certificate, ".pem": certificate + key}.get(Path(path).suffix, key)
+    if path.endswith((".yaml", ".conf")):
+        return f"name: m1\naddress: {ONE}\n"
+    return "--some=setting\n"
+
+
 class Machine:
     """The files of the first member of an application, and their archive."""
 
@@ -45,7 +71,8 @@ class Machine:
         if name == "lxd":
             machines.lxd(self.root, addresses=ADDRESSES)
             self.local(f"CREATE TABLE config AS SELECT 'cluster.https_address' AS key, '{ONE}' AS value")
-            write(self.home, "cluster.key")
+            write_pair(self.home, "server", "server")
+            write_pair(self.home, "cluster")
         else:
             write(self.data, "info.yaml", f"Address: {ONE}\nID: 1\n")
         self.data.mkdir(exist_ok=True)
@@ -122,10 +149,10 @@ def test_only_a_change_is_written_and_a_key_stays_while_it_is_in_use(lxd: Machin
     before = {path: path.stat().st_ino for path in lxd.to.iterdir()}
     lxd.archive()
     assert {path: path.stat().st_ino for path in lxd.to.iterdir()} == before
-    write(lxd.home, "cluster.crt", "renewed")
-    write(lxd.home, "cluster.key", "renewed")
+    write_pair(lxd.home, "cluster", "renewed")
     assert lxd.archive().stderr == Facts("cluster.key", "--with-keys")
-    assert (lxd.kept["cluster.crt"], "cluster.key" in lxd.kept, "server.key" in lxd.kept) == (b"renewed", False, True)
+    assert lxd.kept["cluster.crt"].decode() == pem_pair("renewed")[0]
+    assert ("cluster.key" in lxd.kept, "server.key" in lxd.kept) == (False, True)
     assert set(lxd.to.iterdir()) == set(before)
 
 
@@ -143,12 +170,13 @@ def test_a_complete_copy_is_not_replaced_by_an_incomplete_one(lxd: Machine, acci
     before = lxd.kept
     if accident == "another member":
         lxd.local(f"UPDATE config SET value = '{TWO}'")
-        write(lxd.home, "server.key", "another")
+        write_pair(lxd.home, "server", "another")
     else:
         (lxd.home / accident).unlink()
         assert lxd.archive("--with-keys").code == 1
     done = lxd.archive()
-    assert (done.code, done.stderr, lxd.kept) == (0, Facts("not the member's files", MEMBER), before)
+    code, said = (0, "not the member's files") if accident == "another member" else (1, accident)
+    assert (done.code, done.stderr, lxd.kept) == (code, Facts(said, MEMBER), before)
 
 
 @pytest.mark.parametrize("journal", ["delete", "wal"])
@@ -248,7 +276,9 @@ def test_the_other_applications_get_their_files_back_without_a_promise(tmp_path:
     root = Path(files.root_of(str(machine.data)))
     paths = [pattern.replace("*", "runtime") for pattern in files.needed + files.secret]
     for path in paths:
-        write(root, path)
+        write(root, path, sound_content(path))
+        if path.endswith(".key"):
+            write_pair(root, path.removesuffix(".key"))
     machine.archive()
     assert not [path for path in machine.kept if path.endswith((".key", ".conf", ".pem"))]
     machine.archive("--with-keys")

@@ -16,7 +16,7 @@ from ...applications import PLAIN, by_name
 from ...archive.accepted_gaps import accept, lacking
 from ...archive.checking import Problems, check_archive
 from ...archive.copying import ArchiveRun, copy_new
-from ...archive.member import LiveMember
+from ...archive.member import FlawedMember, LiveMember
 from ...archive.retention import remove_old, why_too_seldom
 from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
@@ -25,6 +25,7 @@ from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...history.reach import shown_time
 from ...output.console import Console
 from ...recovery.data_places import find_data
+from ...recovery.member_flaws import Grade
 from ...recovery.packed import PackedFolder, is_packed
 from ...recovery.saved_member import UnusableMember, lacking_files, read_member
 from ...render.values import sanitize
@@ -81,7 +82,8 @@ def archive(
     the archive has a gap that you have not accepted.
 
     The archive also keeps the files that identify this member to its application, such as certificates. To come back on
-    a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere. -q hides the
+    a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere. If one of
+    these files is lost or damaged, the archive keeps its earlier copy, and the exit code is 1. -q hides the other
     warnings about these files, unless --with-keys was given and has failed.
 
     TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO
@@ -177,19 +179,22 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
 
 
 def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
-    """Raises Error only `with_keys`: whoever may read just the data directory can still archive that."""
+    """Raises Error if the member's files are flawed. If they only cannot be saved, that is an error just `with_keys`:
+    whoever may read only the data directory can still archive that."""
     try:
-        warning = member.keep_in(to, with_keys)
+        notes = member.keep_in(to, with_keys)
     except Error as error:
         problem = f"the entries were copied, but not the member's files: {error.message}"
-        if with_keys:
+        if isinstance(error, FlawedMember):
+            problem = f"the entries were copied, but not all of the member's files are usable: {error.message}"
+        if with_keys or isinstance(error, FlawedMember):
             raise Error(problem, advice=error.advice) from None
         console.reminder(problem, error.advice)
         return
-    if warning and with_keys:  # what was asked for was not done
+    for warning in notes.warnings:
         console.warning(warning)
-    elif warning:
-        console.reminder(warning)
+    for reminder in notes.reminders:
+        console.reminder(reminder)
 
 
 def _accept_gaps(console: Console, to: str) -> None:
@@ -341,6 +346,12 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
     )
     if saved is None and application is PLAIN:
         return None
+    for name, flaw in (saved.unusable() if saved else {}).items():
+        problem = f"the saved {name} {flaw.text}"
+        if flaw.grade < Grade.UNKNOWN:
+            problems.texts.append(problem)
+        else:
+            call.console.warning(problem)
     lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:

@@ -1,0 +1,80 @@
+"""Decide which saved files of a member must stay, because the member's present ones are worse.
+
+the present file                                      the saved one
+is sound, or at least as good as the saved one        is replaced
+is empty, cut short, damaged, or something else       stays
+is a key or certificate that does not fit the other   stays
+is missing, and the application never removes it      stays
+is missing, but the other half of its pair is there   stays
+is missing otherwise                                  is removed
+
+If one half of a pair stays, so does the other, because an old key is of no use with a new certificate.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from fnmatch import filter as matching
+
+from ..recovery.member_flaws import CUT_SHORT, MISSING, Flaw, Grade, flaw_of, is_cut_from, misfits, partner_of
+from ..recovery.saved_member import SavedMember
+
+
+def setbacks(saved: SavedMember, present: SavedMember) -> dict[str, Flaw]:
+    """The flaws of those present files that must not replace the saved ones. Raises MachineError."""
+    earlier, contents = saved.contents, present.contents
+    found = dict.fromkeys(_lost(saved, present), MISSING)
+    for path in earlier.keys() & contents.keys():
+        if contents[path] != earlier[path] and (flaw := _worsening(path, contents[path], earlier[path])):
+            found[path] = flaw
+    were_misfits = misfits(earlier)
+    for key, flaw in misfits(contents).items():
+        halves = [path for path in (key, partner_of(key)) if path in earlier]
+        has_changed = any(earlier[path] != contents[path] for path in halves)
+        if has_changed and key not in were_misfits and not any(flaw_of(path, earlier[path]) for path in halves):
+            found[key] = flaw
+    return dict(sorted(found.items()))
+
+
+def staying(saved: SavedMember, flawed: Collection[str]) -> list[str]:
+    """The saved files that stay because of these setbacks."""
+    return [path for path in saved.files if path in flawed or partner_of(path) in flawed]
+
+
+def _worsening(path: str, content: bytes, earlier: bytes) -> Flaw | None:
+    """The flaw that makes a file worse than its earlier version, if it has one."""
+    flaw, earlier_flaw = flaw_of(path, content), flaw_of(path, earlier)
+    earlier_grade = earlier_flaw.grade if earlier_flaw else Grade.SOUND
+    if flaw and flaw.grade < earlier_grade:
+        return flaw
+    if earlier_grade > Grade.DAMAGED and is_cut_from(path, content, earlier):
+        return CUT_SHORT
+    return None
+
+
+def _lost(saved: SavedMember, present: SavedMember) -> set[str]:
+    """The saved files that have gone, although the application cannot have removed them on purpose."""
+    paths = present.paths
+    gone = [path for path in saved.files if path not in paths]
+    lost = {path for path in gone if partner_of(path) in paths}
+    files = saved.application.files
+    for pattern in files.required(is_clustered=bool(saved.address)) + files.lasting:
+        if not matching(paths, pattern):
+            lost.update(matching(gone, pattern))
+    # Other members may leave a folder such as the truststore, but this member's own record stays, under some name.
+    if saved.address and present.address == saved.address:
+        for path in matching(gone, files.member_records):
+            if _names_address(saved, [path]) and not _names_address(present, _beside(path, present)):
+                lost.add(path)
+    return lost
+
+
+def _beside(path: str, member: SavedMember) -> list[str]:
+    return [other for other in member.files if os.path.dirname(other) == os.path.dirname(path)]
+
+
+def _names_address(member: SavedMember, paths: list[str]) -> bool:
+    """Whether one of these files has the member's own address."""
+    address = member.address.encode()
+    return any(address == word.strip(b"\"'") for path in paths for word in member.files[path].content.split())
