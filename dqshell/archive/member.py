@@ -23,7 +23,7 @@ from ..system.atomic_file import AtomicFile, explained
 from ..wording import listed, readable_size
 from .setbacks import setbacks, staying
 
-_LARGEST_FILE_BYTES = 1 << 24  # a folder of settings may also have a program or an image in it
+_LARGEST_FILE_BYTES = 16_000_000  # a folder of settings may also have a program or an image in it
 _PEM_KEY = b"PRIVATE KEY-----"
 
 

@@ -173,7 +173,7 @@ def test_a_secret_that_is_only_named_like_a_key_is_no_flaw(tmp_path: Path) -> No
     assert shop.verify().stderr == ""
 
 
-@pytest.mark.parametrize("kind", ["rsa:1024", "ed25519", "ec -pkeyopt ec_paramgen_curve:P-384"])
+@pytest.mark.parametrize("kind", ["rsa", "ed25519", "ec -pkeyopt ec_paramgen_curve:P-384"])
 def test_keys_are_recognised_in_every_encoding(tmp_path: Path, kind: str) -> None:
     path = tmp_path / "key"
     certificate = openssl("req", "-x509", "-newkey", *kind.split(), "-nodes", "-subj", "/CN=x", "-keyout", str(path))
@@ -236,7 +236,7 @@ def test_the_keys_that_a_killed_run_has_left_are_removed(tmp_path: Path, is_firs
 
 def test_microk8s_keeps_its_folders_of_arguments_and_its_switches(tmp_path: Path) -> None:
     machine, root = sound_member(tmp_path, "microk8s")
-    nested = ["args/certs.d/registry.example:5000/hosts.toml", "args/cni-network/cni.yaml", "args/a/.hidden"]
+    nested = ["args/certs.d/registry.invalid/hosts.toml", "args/cni-network/cni.yaml", "args/a/.hidden"]
     for path in nested:
         write(root, path, "a: 1\n---\nb: 2\n")
     for path in "var/lock/no-cert-reissue", "var/lock/stopped.lock", "args/ctr", "args/a/image":

@@ -27,7 +27,7 @@ from ...output.console import Console
 from ...recovery.data_places import find_data
 from ...recovery.member_flaws import Grade
 from ...recovery.packed import PackedFolder, is_packed
-from ...recovery.saved_member import UnusableMember, lacking_files, read_member
+from ...recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
 from ...render.values import sanitize
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
@@ -338,7 +338,8 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
     """Say whether the application could be brought back. Returns None if none is known. Raises OSError."""
     saved = None
     try:
-        saved = read_member(path)
+        if saved := read_member(path):
+            _verify_contents(call.console, saved, problems)
     except UnusableMember as error:
         problems.texts.append(f"{error}; the next run writes it again")
     application = (
@@ -346,12 +347,6 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
     )
     if saved is None and application is PLAIN:
         return None
-    for name, flaw in (saved.unusable() if saved else {}).items():
-        problem = f"the saved {name} {flaw.text}"
-        if flaw.grade < Grade.UNKNOWN:
-            problems.texts.append(problem)
-        else:
-            call.console.warning(problem)
     lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
@@ -369,6 +364,16 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
             call.tell(f"{path}: it has the files of {member}; whether {application.title} comes back was never tested")
         call.tell(f"{path}: not included: {application.files.elsewhere}")
     return {"name": application.name or None, "member": address or None, "lacks": lacks}
+
+
+def _verify_contents(console: Console, saved: SavedMember, problems: Problems) -> None:
+    """Report the saved files that are unusable. One in a form that we do not know is no damage."""
+    for name, flaw in saved.unusable().items():
+        problem = f"the saved {name} {flaw.text}"
+        if flaw.grade < Grade.UNKNOWN:
+            problems.texts.append(problem)
+        else:
+            console.warning(problem)
 
 
 def _read_duration(text: str) -> float:
