@@ -24,6 +24,8 @@ from ..system import small_files
 from ..system.shell_command import shell_command
 from .data_owner import APP, CLUSTER, INFO, Owner, read
 from .diagnosis import Diagnosis
+from .placing import COPIED
+from .saved_member import MEMBER
 
 JOIN = "join"
 
@@ -32,6 +34,7 @@ _NO_START = "The program does not start."
 # What programs keep beside dqlite's files.
 _USUAL = {INFO, CLUSTER, JOIN, "cluster.crt", "cluster.key", "failure-domain", "init.yaml", "localnode.yaml"}
 _USUAL |= {"tuning.yaml", "update.yaml", "db.bin", "db.bin-wal", "server-info", "node-store", "node.log"}
+_USUAL |= {MEMBER, COPIED}  # until the steps after the recovery of an archive are done
 
 
 class _Flawed(Exception):

@@ -14,13 +14,12 @@ from pathlib import Path
 from ..applications import PLAIN, Application
 from ..applications.facts import Recovered
 from ..system.atomic_file import explained, scratch_directory
-from ..system.shell_command import shell_command
 from ..wording import listed
+from . import placing
 from .data_owner import CLUSTER, INFO
-from .saved_member import MEMBER, SavedFile, SavedMember, lacking_files, owner_name
+from .saved_member import MEMBER, SavedFile, SavedMember, lacking_files
 
 _OLD = ".before-recovery"
-_KEEP_OLD = "--backup=numbered"  # mv and tar rename what is in the way
 
 
 @dataclass(frozen=True)
@@ -88,23 +87,31 @@ class NewMachine:
                     files[name] = replace(files.get(name, SavedFile(b"")), content=path.read_bytes())
         return replace(self.saved, files=files).encode()
 
-    def steps(self, recovered: Recovered, shown: str) -> Iterator[str]:
+    def folder_for_replaced(self, shown: str) -> str:
+        """Where the steps keep what is in the way of the recovered directory `shown`, and of the member's files."""
+        return placing.folder_for_replaced(shown, *self._places(shown))
+
+    def _places(self, shown: str) -> tuple[str, str]:
+        """The root of the member's files, and its data directory."""
+        root = self.root or os.path.abspath(shown)
+        return root, os.path.normpath(os.path.join(root, self.application.files.data))
+
+    def steps(self, shown: str) -> Iterator[str]:
         """What puts the recovered directory, which the user calls `shown`, and the member's files in their places."""
         assert self.saved
-        root = self.root or os.path.abspath(shown)
-        place = os.path.normpath(os.path.join(root, self.application.files.data))
-        is_in_place = os.path.realpath(place) == os.path.realpath(recovered.directory)
+        title = self.application.title
+        root, place = self._places(shown)
+        replaced = self.folder_for_replaced(shown)
+        is_in_place = os.path.realpath(place) == os.path.realpath(shown)
         if self.application is not PLAIN or not is_in_place:
             stop = self.application.service(place).stop
-            install = f"Install the same release of {self.application.title} as before, and stop it"
+            install = f"Install the same release of {title} as before, mount its disks, and stop it"
             yield f"{install}: {stop}" if stop else f"{install}."
-        if self.saved.owner != owner_name(os.stat(recovered.directory)):
-            yield f"Give the data to its former owner: {shell_command('chown', '-R', '--', self.saved.owner, shown)}"
+        yield f"Give the data to its former owner alone: {placing.make_private(shown, self.saved.owner)}"
         if not is_in_place:
-            make = shell_command("mkdir", "-p", "--", os.path.dirname(place))
-            move = shell_command("mv", "-T", _KEEP_OLD, "--", shown, place)
-            yield f"Move it to where {self.application.title} had its data: {make} && {move}"
+            yield f"Copy it to where {title} had its data: {placing.copy_data(shown, place, replaced)}"
         if self.files:
-            packed = os.path.join(place, MEMBER)
-            unpack = shell_command("tar", "-xpf", packed, _KEEP_OLD, "-C", root)
-            yield f"Put {listed(list(self.files), 6)} back: {unpack} && {shell_command('rm', '--', packed)}"
+            unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
+            yield f"Put {listed(list(self.files), 6)} back: {unpack}"
+        if not is_in_place and placing.is_inside(shown, place):
+            yield f"Move {shown} out of the data directory, which has a copy of its files now."

@@ -36,14 +36,17 @@ from ..errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
 from ..system import small_files
 from ..system.atomic_file import cannot, explained, lock, sync_directory
 from ..system.log import Logger
+from ..system.shell_command import shell_command
 from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, copy_owner, link, write_new
-from .packed import SUFFIX
+from .packed import SUFFIX, is_packed
+from .placing import COPIED, REPLACED, copy_data, folder_for_replaced
 
 _log = Logger(__name__)
 
 UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
 ASIDE = ".aside"
+COPY = ".copy-"  # of a mount point; the user makes it
 
 Texts = Mapping[str, str | bytes | None]
 """New contents of files, by name. Bytes may be secret, so only the owner can read their file."""
@@ -204,15 +207,34 @@ def mark_as_reported(directory: str) -> None:
     _unmark(directory, UNREPORTED)
 
 
+def check_replaceable(directory: str) -> None:
+    """Raise Refused for a mount point, which cannot be renamed."""
+    directory = os.path.realpath(directory)
+    if not is_mount_point(directory):
+        return
+    copy = _unused_name(directory, COPY)
+    advice = f"Make a copy, and run this command on that: {shell_command('cp', '-a', directory, copy)}"
+    if not is_packed(directory):  # for an archive, the steps of the recovery say where the data goes
+        back = copy_data(copy, directory, folder_for_replaced(copy))
+        advice += f"\nBefore the node starts, copy it back, which keeps the old files in {copy}{REPLACED}: {back}"
+    raise Refused(f"{directory} is a mount point, so it cannot be replaced", advice=advice)
+
+
+def is_mount_point(directory: str) -> bool:
+    """Unlike `ismount`, this also finds a directory of the same file system that is mounted with --bind."""
+    directory = os.path.realpath(directory)
+    escaped = re.sub(rb"[ \t\n\\]", lambda match: b"\\%03o" % ord(match[0]), os.fsencode(directory))
+    with suppress(OSError), open("/proc/self/mountinfo", "rb") as mounts:
+        if any(line.split(b" ")[4] == escaped for line in mounts):
+            return True
+    return os.path.ismount(directory)
+
+
 @contextmanager
 def _claimed(directory: str) -> Iterator[None]:
     """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it. Raises
     Refused."""
-    if os.path.ismount(directory):
-        raise Refused(
-            f"{directory} is a mount point, so it cannot be replaced",
-            advice="Copy it to a neighbouring directory, recover the copy, and copy the files back.",
-        )
+    check_replaceable(directory)
     with ExitStack() as stack:
         # Another dqshell locks the directory, and a node its lock file.
         for path in (directory, os.path.join(directory, LOCK)):
@@ -240,6 +262,11 @@ def copies_before(directory: str) -> list[str]:
     return [path for path in paths if not (os.path.exists(os.path.join(path, UNFINISHED)) or _is_undone(path))]
 
 
+def copies_replaced(directory: str) -> list[str]:
+    """The old content of a mount point into which a recovered copy was copied back, the latest first."""
+    return [os.path.join(path, "data") for path in _directories_beside(directory, COPY, REPLACED)]
+
+
 def copies_undone(directory: str) -> list[str]:
     """The recovered versions of a directory that were undone, the latest first."""
     return _directories_beside(directory, UNDONE)
@@ -247,7 +274,7 @@ def copies_undone(directory: str) -> list[str]:
 
 def is_put_aside(name: str) -> bool:
     """Whether a recovery has given the directory this name."""
-    return any(mark in name for mark in (NEW, BEFORE, UNDONE))
+    return any(mark in name for mark in (NEW, BEFORE, UNDONE)) or name.endswith(REPLACED)
 
 
 def _directories_beside(directory: str, mark: str, end: str = "") -> list[str]:
@@ -302,7 +329,7 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
     # New files get the owner and mode of one that the node wrote, so that it can use them after a recovery as root.
     model = os.path.join(directory, first) if first else None
     for name in names:
-        if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING)):
+        if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING, COPIED)):
             copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         if isinstance(text, bytes):
@@ -317,6 +344,10 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
         if _has_wrong_owner(path := os.path.join(new, name), directory):
             copy_owner(path, directory)
     copy_access(new, directory)
+    if is_packed(directory):  # an archive's modes are those that its last copy gave it
+        for name in _data_files(os.listdir(new)):
+            os.chmod(os.path.join(new, name), 0o600)
+        os.chmod(new, 0o700)
     sync_directory(new)
 
 

@@ -16,7 +16,7 @@ from ..cluster.status.node import find_member
 from ..data_directory.configuration import StoredMember
 from ..data_directory.description import DataDirectory, Position
 from ..data_directory.names import LOCK
-from ..data_directory.recovery import recover_log
+from ..data_directory.recovery import find_flaw, recover_log
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
 from ..system.atomic_file import explained
@@ -35,7 +35,7 @@ from .inspect import age, check_format, find_odd_entries, own_member, read_and_c
 from .losses import describe_losses
 from .new_machine import NewMachine
 from .other_members import Answers
-from .packed import PackedFolder
+from .packed import PackedFolder, is_packed
 from .recover_directory import UNREPORTED, mark_of
 from .saved_member import MEMBER, SavedMember, UnusableMember, application_in, read_member
 
@@ -57,6 +57,8 @@ class Home:
     archived: Application | None = None  # the application that it seems to be of
     saved: SavedMember | None = None  # the member's files in it
     unusable: str = ""  # why these cannot be read
+    # If it is already recovered, but unchanged since, the other fields describe the archive that is kept beside it.
+    recovered_with: tuple[StoredMember, ...] = ()  # the members that it got
 
     @property
     def has_sound_databases(self) -> bool:
@@ -109,6 +111,14 @@ class Recovery:
         """The members that get a new address, before and after."""
         old = {member.id: member for member in self.before}
         return [(old[member.id], member) for member in self.after if member.address != old[member.id].address]
+
+    @property
+    def is_written(self) -> bool:
+        """Whether an earlier run has already made the target what this plan would make it."""
+        target = self.target
+        if self.source is not target or target.recovered_with != self.after:
+            return False
+        return not (self.machine and self.machine.files) or os.path.exists(os.path.join(target.path, MEMBER))
 
     @property
     def lacks(self) -> list[str]:
@@ -255,10 +265,13 @@ class Recovery:
         written = self.target.shown
         if self.source is not self.target:
             written += f" with the data of {self.source.shown}"
-        lines.append(f"to be written: {written}; the old directory is kept beside it")
+        if self.is_written:
+            lines.append(f"already recovered with these members: {written}, which stays as it is")
+        else:
+            lines.append(f"to be written: {written}; the old directory is kept beside it")
         if not (self.machine or self._is_in_place) and (needed := self._not_beside):
             lines.append(f"not checked: whether the member's machine still has its {listed(needed)}, which it needs")
-        if INFO in (texts := self.texts()):
+        if INFO in (texts := {} if self.is_written else self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
             lines.append(f"the file {JOIN} is removed, because the node is a member")
@@ -284,7 +297,9 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
         directory = read_and_check(place.files, copies, progress, to_start=True)
         tables, names = _application_tables(copies, owner)
-        archived = application_in(copies) if isinstance(place.files, PackedFolder) else None
+        # The steps of a recovery remove MEMBER when they have put the member's files back.
+        is_of_an_archive = isinstance(place.files, PackedFolder) or (place.path and MEMBER in directory.foreign)
+        archived = application_in(copies) if is_of_an_archive else None
     own = own_member(directory, owner)
     id = own.id if own else owner.id
     shown = place.shown
@@ -309,6 +324,26 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
         if home.saved and home.saved.application_name:
             home.archived = home.saved.application
     return home
+
+
+def as_before_its_recovery(home: Home, progress: ReportProgress = ignore) -> Home:
+    """The archive that a directory was recovered from, if nothing has changed since; otherwise the directory itself.
+
+    Only the archive knows the lost members, so only a plan that begins with it has the same steps again. Raises Error.
+    """
+    present = home.directory
+    if not home.path or isinstance(present.files, PackedFolder):
+        return home
+    kept = next(filter(is_packed, recover_directory.copies_before(home.path)), None)
+    if not kept:
+        return home
+    archive = read_home(DataPlace(kept, kept), progress)
+    if archive.directory.last.index + 1 != present.last.index:
+        return home
+    with explained("read", kept, sudo=True):
+        if find_flaw(recover_log(archive.directory, present.members), present):
+            return home
+    return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
 
 
 def _application_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:

@@ -70,7 +70,7 @@ def _before_the_start(recovery: Recovery) -> Iterator[str]:
     if machine and machine.saved:
         if not is_of_this_machine(first.address):
             yield f"Copy {target.shown} to a machine with the address of {recovered.named(first)}, and go on there."
-        yield from machine.steps(recovered, target.shown)
+        yield from machine.steps(target.shown)
         yield from _own_copies(recovery, machine.root or target.shown)
         return
     yield from _own_copies(recovery, "the application's directory")

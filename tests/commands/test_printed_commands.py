@@ -37,6 +37,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
     "applications/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
+    "recovery/placing.py": "",  # the lines of scripts, which get sudo as a whole
     "recovery/recovery_steps.py": "next_steps",
     "recovery/new_machine.py": "steps",  # the step before them leads to that machine
     "applications/application.py": "steps_for_lost",

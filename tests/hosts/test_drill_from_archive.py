@@ -78,16 +78,37 @@ def check_after_a_reboot(application: Application) -> None:
         application.wait_until_online()
 
 
-@pytest.mark.parametrize("kind", [Incus, Lxd, Shop])
-def test_an_archive_brings_the_application_back(rack: Rack, kind: type[Application]) -> None:
+def mount_a_disk(application: Application, host: Host) -> None:
+    """Make the data directory a mount point, also after a reboot. It keeps what a new installation has put there."""
+    directory = application.directory(host)
+    host.as_root(f"""
+        systemctl stop {application.units}
+        cp -a {directory} /srv/disk
+        find {directory} -mindepth 1 -delete
+        echo '/srv/disk {directory} none bind' >>/etc/fstab
+        systemctl daemon-reload
+        mount {directory}""")
+
+
+@pytest.mark.parametrize(
+    ("kind", "has_own_disk"),
+    [(Incus, False), (Incus, True), (Lxd, False), (Shop, False)],
+    ids=["Incus", "Incus on its own disk", "Lxd", "Shop"],
+)
+def test_an_archive_brings_the_application_back(rack: Rack, kind: type[Application], has_own_disk: bool) -> None:
     application = kind(rack.add(3))
     host = application.hosts[1]
     application.check()
     lose_all_but(application, host, archive_by_timer(application, host, with_keys=True))
+    if has_own_disk:
+        mount_a_disk(application, host)
     for step in recover(application, host):
         follow(application, host, step)
     time.sleep(SETTLING)
     check_after_a_reboot(application)
+    assert host.as_root(f"find {application.directory(host)} -maxdepth 0 -perm /go=rwx").out == ""
+    if has_own_disk:
+        host.as_root(f"mountpoint {application.directory(host)}; ls /srv/disk/metadata?")
 
 
 def test_the_keys_may_be_saved_elsewhere(incus: Incus) -> None:

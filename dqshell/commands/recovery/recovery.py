@@ -22,7 +22,8 @@ from ...recovery.data_places import DataPlace, find_data
 from ...recovery.inspect import age
 from ...recovery.losses import NOTHING_LOST
 from ...recovery.other_members import Answers, ask_members
-from ...recovery.recovery import Home, Recovery, carry_out, plan, read_home, running
+from ...recovery.placing import copy_data, folder_for_replaced
+from ...recovery.recovery import Home, Recovery, as_before_its_recovery, carry_out, plan, read_home, running
 from ...recovery.recovery_steps import next_steps
 from ...recovery.unchanged import unchanged
 from ...sandbox.node import installed_version
@@ -102,14 +103,28 @@ def recover(
             recover_directory.put_back(directory)
     with find_data(paths) as places:
         homes = [_read_settled_home(console, place, dry_run) for place in places]
+        homes = [as_before_its_recovery(home, console.progress) for home in homes]
         _check_application(homes, call.application, force)
         recovery = plan(homes, nodes, moves, call.application, installed_version, call.environment.variables)
         recovery.answers = _ask_all(call, recovery)
         _show_plan(call, recovery, dry_run, force)
+        _check_target(console, recovery, dry_run)
         if dry_run:
             call.show(_result(recovery, dry_run=True))
+        elif recovery.is_written:
+            _repeat_steps(call, recovery)
         else:
             _carry_out(call, recovery, force)
+
+
+def _check_target(console: Console, recovery: Recovery, dry_run: bool) -> None:
+    """Raise Refused before the question if the directory cannot be replaced. A dry run only warns."""
+    try:
+        recover_directory.check_replaceable(recovery.target.path)
+    except Refused:
+        if not dry_run:
+            raise
+        console.caveat(f"a real run would be refused: {recovery.target.shown} is a mount point")
 
 
 def _ask_all(call: Call, recovery: Recovery) -> Answers:
@@ -128,11 +143,12 @@ def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
 
 def _result(recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
     shown = recovery.target.shown
+    write = f"write {shown} with the data of {recovery.source.shown}, and with the new members"
     left = [] if dry_run else list(next_steps(recovery))
     text = [] if dry_run else step_lines(f"recovered: {shown}", left)
     return Result.change(
         *text,
-        steps=[f"write {shown} with the data of {recovery.source.shown}, and with the new members"],
+        steps=[] if recovery.is_written else [write],
         dry_run=dry_run,
         before=_state(recovery.before),
         after=_state(recovery.after),
@@ -240,14 +256,32 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
+    _explain_steps(console, recovery)
+    _warn_shell(console, before)
+    recover_directory.mark_as_reported(recovery.target.path)
+
+
+def _repeat_steps(call: Call, recovery: Recovery) -> None:
+    """Say again what is left to do after a recovery that is already written."""
+    recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
+    call.show(_result(recovery, dry_run=False))
+    _explain_steps(call.console, recovery)
+
+
+def _explain_steps(console: Console, recovery: Recovery) -> None:
+    shown, machine = recovery.target.shown, recovery.machine
+    places_files = machine is not None and machine.saved is not None and not recovery.is_drill
+    if machine and places_files:
+        console.notice(
+            f"the steps keep whatever is in the way in {machine.folder_for_replaced(shown)}; "
+            "if one of them fails or is interrupted, run it again"
+        )
     if recovery.application is not PLAIN and not recovery.is_drill:
         first = recovery.for_the_application.named(recovery.kept[0])
         console.notice(f"unless a step names another machine, run its command on that of {first}")
-    elif recovery.machine and (recovery.is_drill or not recovery.machine.saved) and os.stat(before).st_uid == 0:
+    elif machine and not places_files and os.stat(recovery.target.path).st_uid == 0:
         chown = shell_command("chown", "-R", "USER:", "--", shown)
         console.notice(f"the files belong to root; if the node runs as another user, first run here: {chown}")
-    _warn_shell(console, before)
-    recover_directory.mark_as_reported(recovery.target.path)
 
 
 def _undo(call: Call, directory: str, dry_run: bool) -> None:
@@ -255,6 +289,7 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     console = call.console
     if not dry_run:
         recover_directory.put_back(directory)
+    _check_no_mount_point(directory)
     recovered = recover_directory.interrupted_undo(directory)
     copies = recover_directory.copies_before(directory)
     if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
@@ -299,6 +334,18 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     call.show(result(f"{directory} is in the state before the recovery", kept_as=_as_named(directory, undone)))
     console.notice(f"the recovered directory is kept as {_as_named(directory, undone)}")
     _warn_shell(console, undone)
+
+
+def _check_no_mount_point(directory: str) -> None:
+    """Raise an error for an undo in a mount point, which only the user's own command can change."""
+    if not recover_directory.is_mount_point(directory):
+        return
+    if older := recover_directory.copies_replaced(directory) or recover_directory.copies_before(directory):
+        back = copy_data(older[0], directory, folder_for_replaced(older[0]))
+        raise Refused(
+            f"{directory} is a mount point, so it cannot be replaced",
+            advice=f"Stop the node, and copy the old files back. They lack all changes since the recovery: {back}",
+        )
 
 
 def _nothing_to_undo(directory: str) -> InterfaceError:
