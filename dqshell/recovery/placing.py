@@ -78,7 +78,8 @@ def copy_data(recovered: str, place: str, replaced: str) -> str:
         top = Path(os.path.realpath(recovered)).relative_to(os.path.realpath(place)).parts[0]
         spared = "!", "-samefile", _argument(os.path.join(place, top))
     # mkdir does not follow a link to a directory that is missing.
-    has_broken_link = any(os.path.islink(path) and not os.path.exists(path) for path in (place, *Path(place).parents))
+    paths = Path(place), *Path(place).parents
+    has_broken_link = any(os.path.islink(path) and not os.path.exists(path) for path in paths)
     make = shell_command("mkdir", "-p", _argument(os.path.realpath(place) if has_broken_link else place))
     return f"{make} && {_script(_COPY_DATA, _argument(recovered), _argument(place), replaced, *spared)}"
 
