@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ..errors import ConfigurationError, InterfaceError
 from ..system import directories
+from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import exact_command
 from . import servers
 from .schema import CLUSTER, SHELL, Key, Setting, commands_in, from_directory
@@ -265,11 +266,13 @@ def _add_named(
 ) -> None:
     """Add the settings with this name in the files, and those of the application with this name."""
     clusters: list[str] = []
+    files: list[ConfigFile] = []
     unreadable = None
     if configuration is not None:
         configuration.check(name)
         clusters, unreadable = configuration.clusters, configuration.unreadable
-        for file in configuration.files_of(name):
+        files = configuration.files_of(name)
+        for file in files:
             origin = partial(file.where, "clusters", name)
             chosen.add(file.clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
         if unreadable is not None and not configuration.is_own(name):
@@ -278,9 +281,9 @@ def _add_named(
     if profile is not None:
         settings = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)
         chosen.add(settings, lambda _: f"profile {name}", is_lasting=True)
-    elif unreadable is not None and not (name in clusters and (chosen["servers"] or chosen["via"])):
+    elif unreadable is not None and not (files and (chosen["servers"] or chosen["via"])):
         raise unreadable.amended(context=f"cannot look up the cluster {name!r}")
-    elif name not in clusters:
+    elif not files:
         raise _no_such_cluster(name, [*sorted(clusters), *(profile.name for profile in profiles)], variables)
 
 
@@ -391,6 +394,7 @@ class Preferences(ChosenSettings):
     def _colours(self) -> dict[str, str]:
         colours: dict[str, str] = {}
         for name in self.clusters:
+            raise_if_interrupted()
             with suppress(ConfigurationError):  # it is reported to those who use that cluster
                 chosen = cluster({"cluster": name}, {}, self._configuration)
                 if chosen["prompt_color"] != "none":

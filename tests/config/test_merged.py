@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import json
+import os
 import pwd
 import shlex
+from threading import get_ident
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
+from dqshell.commands.framework.call import Call
 from dqshell.config import settings
+from dqshell.config.merged import Configuration
 from dqshell.driver import connect
+from dqshell.system import interrupts
 from tests.cli.program import within
 from tests.config.machines import closed, cluster_yaml, public, write
 from tests.facts import Facts
@@ -125,3 +131,22 @@ def test_no_commands_are_taken_from_the_file_of_a_container(root, monkeypatch):
     preferences = settings.Preferences({"DQSHELL_ROOT": str(root)})
     assert (preferences.clusters, preferences.startup("prod"), preferences["pager"]) == (["prod"], [], None)
     assert preferences.notices == [Facts(f"{root}{SYSTEM}", "ignored")]
+
+
+MANY = "".join(f"[clusters.c{number}]\nservers = 'a.invalid:1'\n" for number in range(50))
+
+
+def test_check_does_not_list_the_clusters_anew_for_each_cluster(root):
+    write(root, OWN, MANY)
+    with patch.object(Configuration, "__init__", autospec=True, side_effect=Configuration.__init__) as listing:
+        assert run(root, "config", "check").code == 0
+    assert listing.call_count < 5
+
+
+def test_a_signal_ends_check_at_the_next_cluster(root, monkeypatch):
+    write(root, OWN, MANY)
+    monkeypatch.setattr(interrupts._signals, "thread", get_ident())
+    with patch.object(Call, "reach", side_effect=lambda quietly: interrupts.note()) as reach:
+        done = run(root, "config", "check")
+    interrupts.forget()
+    assert (done.code, reach.call_count) == (130, 1)

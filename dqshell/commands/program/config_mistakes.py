@@ -13,6 +13,7 @@ from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import is_pem, where_from
 from ...errors import ConfigurationError, Error, InterfaceError
 from ...render.settings import Settings as Format
+from ...system.interrupts import raise_if_interrupted
 from ..framework.call import Call
 from ..framework.options import choose
 
@@ -59,11 +60,13 @@ def _findings(call: Call, file: ConfigFile) -> Iterator[_Finding]:
             call.prompt.check_theme(str(file.shell["theme"]))
         except ValueError as error:
             yield _Finding((f"theme: {error}", ("shell", "theme")))
+    alone = Configuration(file)
     for name in file.clusters:
-        yield from _findings_of_cluster(call, file, name)
+        raise_if_interrupted()
+        yield from _findings_of_cluster(call, file, alone, name)
 
 
-def _findings_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[_Finding]:
+def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, name: str) -> Iterator[_Finding]:
     """The mistakes of one cluster: files that cannot be read, and settings that a command would refuse."""
     values = file.clusters[name]
     unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
@@ -74,7 +77,7 @@ def _findings_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[_F
         # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
         trial = Call(call.environment, {})
         try:
-            trial.chosen = select({"cluster": name}, {}, Configuration(file))
+            trial.chosen = select({"cluster": name}, {}, alone)
             trial.reach(quietly=True)
         except Error as error:
             yield _Finding((error.message, ("clusters", name, "servers")), _was_denied(error))
