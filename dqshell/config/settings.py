@@ -335,9 +335,23 @@ def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
     return None
 
 
-def _may_run_commands(path: str, variables: Mapping[str, str]) -> bool:
-    """Whether `startup` and `pager` are taken from this file. They can run any program."""
-    return path in (locate(variables), SYSTEM_FILE)  # and not that of a container or a disk below DQSHELL_ROOT
+def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
+    """Forget `startup` and `pager`, which can run any program, if somebody else has a say in the file.
+
+    Returns a notice if there were any.
+    """
+    from ..system.ownership import why_others_can_change
+
+    if file.path == locate(variables):
+        return []
+    reason = "it is not this machine's file"  # but that of a container or a disk below DQSHELL_ROOT
+    remedy = f"name it in {CONFIG}"
+    if file.path == SYSTEM_FILE:
+        reason = why_others_can_change(file.path)
+        remedy = f"let only root change the file and its folders, or {remedy}"
+    if reason and file.drop_commands():
+        return [f"startup and pager in {file.path} are ignored, because {reason}. To use them, {remedy}."]
+    return []
 
 
 class StartupCommand(NamedTuple):
@@ -361,11 +375,7 @@ class Preferences(ChosenSettings):
         if configuration is not None:
             self.clusters = configuration.clusters
             for file in configuration.files:
-                if not _may_run_commands(file.path, variables) and file.drop_commands():
-                    self.notices.append(
-                        f"startup and pager in {file.path} are ignored, because it is not this machine's file. "
-                        f"To use them, name it in {CONFIG}."
-                    )
+                self.notices += drop_foreign_commands(file, variables)
                 self.notices += file.messages()[:1]
                 self.queries = file.queries | self.queries
                 self.add(file.shell, partial(file.where, "shell"))

@@ -150,3 +150,32 @@ def test_a_signal_ends_check_at_the_next_cluster(root, monkeypatch):
         done = run(root, "config", "check")
     interrupts.forget()
     assert (done.code, reach.call_count) == (130, 1)
+
+
+COMMANDS = f"{PROD}startup = '.timer on'\n[shell]\npager = 'more'\n"
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+
+
+@as_root
+@pytest.mark.parametrize("path", ["etc/dqshell", "elsewhere", "elsewhere/config.toml"])
+@pytest.mark.parametrize(("user", "group", "mode"), [(54321, 0, 0o755), (0, 54321, 0o775), (0, 0, 0o757)])
+def test_no_commands_are_taken_from_a_file_that_another_user_can_change(root, path, user, group, mode):
+    write(root, "elsewhere/config.toml", COMMANDS)
+    (root / "etc/dqshell").mkdir(parents=True)
+    (root / "etc/dqshell/config.toml").symlink_to("../../elsewhere/config.toml")
+    assert settings.Preferences({})["pager"] == "more"
+    os.chown(root / path, user, group)
+    (root / path).chmod(mode)
+    preferences = settings.Preferences({})
+    assert (preferences.clusters, preferences.startup("prod"), preferences["pager"]) == (["prod"], [], None)
+    assert preferences.notices == [Facts("ignored", path)]
+    assert run(root, "config", "check").stderr == Facts("ignored", path)
+    assert settings.Preferences({"DQSHELL_CONFIG": f"{root}{SYSTEM}"})["pager"] == "more"
+
+
+@as_root
+def test_the_owner_of_the_machines_file_keeps_its_commands(root, monkeypatch):
+    write(root, SYSTEM, COMMANDS)
+    os.chown(f"{root}{SYSTEM}", 54321, 0)
+    monkeypatch.setattr(os, "geteuid", lambda: 54321)
+    assert settings.Preferences({})["pager"] == "more"

@@ -15,7 +15,7 @@ from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
 from ..framework.result import Result
-from .config_mistakes import mistakes, mistakes_of_machine
+from .config_mistakes import mistakes, mistakes_of_machine, settings_left_out
 
 
 @click.command(cls=Command)
@@ -87,6 +87,8 @@ def check(call: Call) -> Result:
         elif not found:
             call.console.notice(f"{path}: no mistakes")
         rows += [{"file": path, "mistake": text} for text in found]
+    for notice in settings_left_out(variables):
+        call.console.notice(notice)
     messages = [row["mistake"] for row in rows]
     return Result(rows, [], messages, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from ...config import settings
 from ...config.file import ConfigFile, Problem, read
 from ...config.merged import Configuration
 from ...config.schema import CLUSTER, is_fingerprint
@@ -39,6 +40,18 @@ def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
     found = file.messages()
     file.problems = [finding.problem for finding in findings if finding.is_denied]
     return found, file.messages()
+
+
+def settings_left_out(variables: Mapping[str, str]) -> Iterator[str]:
+    """Notices about valid settings of the machine's file that do not apply. They are no mistakes."""
+    try:
+        configuration = settings.load(variables)
+    except ConfigurationError:  # a mistake in the user's file, which is listed
+        return
+    if configuration is None:
+        return
+    for file in configuration.files:
+        yield from settings.drop_foreign_commands(file, variables)
 
 
 class _Finding(NamedTuple):

@@ -1,0 +1,46 @@
+"""Find out whether another user decides what a file contains."""
+
+from __future__ import annotations
+
+import os
+import stat
+from pathlib import Path
+
+from ..errors import reason_of
+
+
+def why_others_can_change(path: str) -> str:
+    """How somebody other than root and the current user can change or replace a file; "" if nobody can.
+
+    Whoever can write a folder on the way to it can replace it. That includes the folders that links lead through.
+    """
+    try:
+        os.stat(path)  # fails if links form a loop
+        return _first_opening(Path(path).absolute())
+    except OSError as error:
+        return f"the owner of {path} is not known: {reason_of(error)}"
+
+
+def _first_opening(path: Path) -> str:
+    for step in [*reversed(path.parents), path][1:]:
+        if step.is_symlink():
+            reason = _first_opening(step.parent / step.readlink())
+        else:
+            reason = _opening(step, step.stat())
+        if reason:
+            return reason
+    return ""
+
+
+def _opening(path: Path, status: os.stat_result) -> str:
+    if status.st_uid not in (0, os.geteuid()):
+        return f"{path} belongs to user {status.st_uid}"
+    if stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX:  # only a file's owner can replace it there
+        return ""
+    if status.st_mode & stat.S_IWOTH:
+        return f"everybody may write {path}"
+    # Many systems give each user a group of their own, which may write their files.
+    is_own_group = (status.st_uid, status.st_gid) == (os.geteuid(), os.getegid())
+    if status.st_mode & stat.S_IWGRP and status.st_gid != 0 and not is_own_group:
+        return f"group {status.st_gid} may write {path}"
+    return ""
