@@ -6,16 +6,27 @@ there, the same name may stand for another cluster, with other certificates. Nor
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from ..errors import ConfigurationError
+from . import servers
 from .file import ConfigFile
 
 
 class Configuration:
-    """The files that were read. `unreadable` is the reason if the machine's file could not be."""
+    """The files that were read. `unreadable` is the reason if the machine's file could not be.
+
+    `replaced` is the machine's file if DQSHELL_CONFIG names another in its place. None of its settings apply.
+    """
 
     def __init__(
-        self, own: ConfigFile | None, system: ConfigFile | None = None, unreadable: ConfigurationError | None = None
+        self,
+        own: ConfigFile | None,
+        system: ConfigFile | None = None,
+        unreadable: ConfigurationError | None = None,
+        replaced: ConfigFile | None = None,
     ) -> None:
+        self._of_machine = system or replaced
         self.own = own
         self.system = system
         self.unreadable = unreadable
@@ -36,3 +47,25 @@ class Configuration:
         """Raise ConfigurationError if the machine's file has a mistake, and may have a say about this cluster."""
         if self.system is not None and not self.is_own(cluster):
             self.system.check()
+
+    def lifted_read_only(self, cluster: str) -> str:
+        """A notice if the user's file lifts the machine's `read_only` for this cluster without naming it; else ""."""
+        own, machine = self.own, self._of_machine
+        if own is None or machine is None or machine in self.files_of(cluster):
+            return ""
+        if not _read_only(machine, cluster) or _read_only(own, cluster) is not None:
+            return ""
+        return (
+            f"{cluster} is not read-only, although {machine.path} says so, because {own.path} replaces those settings. "
+            f"Set read_only to true or false in [clusters.{cluster}] of your file."
+        )
+
+
+def _read_only(file: ConfigFile, cluster: str) -> bool | None:
+    """What a file says about `read_only` for a cluster, as a key or in a DSN; None if nothing."""
+    values = file.clusters.get(cluster, {})
+    text = str(values.get("servers", ""))
+    if text.startswith(servers.SCHEME):
+        with suppress(ConfigurationError):  # it is reported to those who use the DSN
+            values = servers.read_dsn(text, file.path) | values
+    return bool(values["read_only"]) if "read_only" in values else None

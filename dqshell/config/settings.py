@@ -96,6 +96,10 @@ class ChosenSettings:
     def flag(self, key: str) -> bool:
         return bool(self[key])
 
+    def is_set(self, key: str) -> bool:
+        """Whether any source has a value for it."""
+        return key in self._values
+
     def is_configured(self, key: str) -> bool:
         """Whether the file or the profile sets it, even if something else overrides that."""
         return key in self._lasting
@@ -115,10 +119,14 @@ def locate(variables: Mapping[str, str]) -> str | None:
 
 def locate_system(variables: Mapping[str, str]) -> str | None:
     """The path of the machine's config.toml. None if there is none, or if DQSHELL_CONFIG replaces it."""
-    path = variables.get("DQSHELL_ROOT", "").rstrip("/") + SYSTEM_FILE
+    path = _system_path(variables)
     if CONFIG in variables or not os.path.isdir(os.path.dirname(path)) or _is_absent(path):
         return None
     return path
+
+
+def _system_path(variables: Mapping[str, str]) -> str:
+    return variables.get("DQSHELL_ROOT", "").rstrip("/") + SYSTEM_FILE
 
 
 def paths(variables: Mapping[str, str]) -> list[str]:
@@ -168,6 +176,9 @@ def load(variables: Mapping[str, str]) -> Configuration | None:
     from .merged import Configuration
 
     own = _read_own(own_path) if own_path else None
+    if CONFIG in variables and os.path.isfile(_system_path(variables)):
+        with suppress(ConfigurationError):
+            return Configuration(own, replaced=read(_system_path(variables)))
     try:
         return Configuration(own, read(system_path) if system_path else None)
     except ConfigurationError as error:
@@ -277,6 +288,8 @@ def _add_named(
             chosen.add(file.clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
         if unreadable is not None and not configuration.is_own(name):
             chosen.notices.append(f"{unreadable.message}, so its settings do not apply")
+        if not chosen.is_set("read_only") and (lifted := configuration.lifted_read_only(name)):
+            chosen.notices.append(lifted)
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
         settings = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)

@@ -38,9 +38,9 @@ def config(call: Call) -> Result:
     for file in files:
         clusters = f", with the clusters {', '.join(sorted(file.clusters))}" if file.clusters else ""
         console.notice(f"configuration file: {file.path}{clusters}")
-    if configuration is not None and configuration.unreadable is not None:
+    if configuration is not None and configuration.unreadable is not None and not chosen.notices:
         console.notice(configuration.unreadable.message)
-    for notice in prompt.notices:
+    for notice in chosen.notices + prompt.notices:
         console.notice(notice)
     section = f"clusters.{chosen.name}" if chosen.name else "cluster"
     rows = [
@@ -68,7 +68,8 @@ def check(call: Call) -> Result:
     """Look for mistakes in the configuration files, and print each with its line. Exits with 1 if there are any.
 
     The machine's file, and the keys that it names, may be meant for root alone. If you may not read them, a notice says
-    that they were not checked.
+    that they were not checked. Notices also name a read_only of the machine that your file lifts without naming it, and
+    startup commands that are ignored.
 
     Examples:
       dqshell config check

@@ -52,6 +52,7 @@ def settings_left_out(variables: Mapping[str, str]) -> Iterator[str]:
         return
     for file in configuration.files:
         yield from settings.drop_foreign_commands(file, variables)
+    yield from filter(None, map(configuration.lifted_read_only, configuration.clusters))
 
 
 class _Finding(NamedTuple):
