@@ -46,6 +46,9 @@ _log = Logger(__name__)
 Notice = Callable[[str], object]
 """Tells the user one line about what was not checked."""
 
+Examine = Callable[[str], object]
+"""Gets the path of the whole copy before it is compressed, so that nobody has to unpack it again."""
+
 
 @dataclass(frozen=True)
 class Manifest:
@@ -80,11 +83,13 @@ def publish(
     node: str,
     role: str,
     at: float,
+    examine: Examine = ignore,
 ) -> Manifest:
     """Compress a backup if its name says so, write its manifest, and give both files their names.
 
     `at` is the time of the backup, in seconds since 1970. Raises Error; then neither has a name.
     """
+    examine(main.partial)
     compress(main, progress)
     size, digest = _size_and_digest(main.partial, progress)
     time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
@@ -130,6 +135,7 @@ def back_up(
     leader_of: Target | None = None,
     options: CopyOptions | None = None,
     notice: Notice = ignore,
+    examine: Examine = ignore,
 ) -> Manifest:
     """Copy the node's database to the file `path`, and its description to PATH.json. Closes the connection.
 
@@ -161,7 +167,7 @@ def back_up(
         elsewhere = shell_command("dqshell", "backup", database, "FILE", "--node", "NODE")
         with _syncing(main):
             check_copy(main, database, check, notice, f"Try another node: `{elsewhere}`.")
-        return publish(main, manifest_file, progress, database, connection.address, role, begun)
+        return publish(main, manifest_file, progress, database, connection.address, role, begun, examine)
 
 
 @contextmanager
@@ -222,7 +228,12 @@ class _Extraction(SizeCollector):
 
 
 def extract(
-    place: DataPlace, database: str, path: str, progress: ReportProgress, notice: Notice = ignore
+    place: DataPlace,
+    database: str,
+    path: str,
+    progress: ReportProgress,
+    notice: Notice = ignore,
+    examine: Examine = ignore,
 ) -> tuple[Manifest, DataDirectory]:
     """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
 
@@ -258,7 +269,7 @@ def extract(
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
-        return publish(main, manifest_file, progress, database, node, state, begun), directory
+        return publish(main, manifest_file, progress, database, node, state, begun, examine), directory
 
 
 def read_manifest(path: str) -> Manifest:

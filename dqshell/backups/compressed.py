@@ -15,6 +15,7 @@ from ..system import compression
 from ..system.atomic_file import AtomicFile, explained, scratch_space
 from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
+from ..system.scratch_folder import write_leaving_room
 from .piping import scratch_path
 
 
@@ -59,7 +60,7 @@ def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[st
             file.write(MAGIC)
             for piece in pieces:
                 raise_if_interrupted()
-                file.write(piece)
+                write_leaving_room(file, piece)
                 progress(f"unpacking {name}: {file.tell() >> 20} MiB")
         yield plain
 

@@ -6,26 +6,24 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from io import BufferedReader
-from tempfile import TemporaryDirectory
 from typing import BinaryIO, TextIO
 
 from ..data_directory.header import MAGIC
 from ..data_directory.source import PIECE
 from ..errors import Error
-from ..system.atomic_file import explained, scratch_directory, scratch_space
+from ..system.atomic_file import explained, scratch_space
 from ..system.compression import is_compressed
 from ..system.environment import OutputFailed, Reader
 from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
+from ..system.scratch_folder import scratch_folder, write_leaving_room
 
 
 @contextmanager
 def scratch_path() -> Iterator[str]:
     """The path for a new file, which is removed with all that lies beside it. Raises MachineError."""
-    with scratch_space():
-        directory = TemporaryDirectory(prefix="dqshell-", dir=scratch_directory())
-    with directory as name:
-        yield os.path.join(name, "backup.db")
+    with scratch_folder() as folder:
+        yield os.path.join(folder, "backup.db")
 
 
 def open_pipe(path: str) -> BinaryIO:
@@ -46,7 +44,7 @@ def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) ->
     with scratch_space(), open(path, "xb") as file:
         while piece:
             raise_if_interrupted()
-            file.write(piece)
+            write_leaving_room(file, piece)
             progress(f"reading {name}: {file.tell() >> 20} MiB")
             with explained("read", name):
                 piece = stream.read(PIECE)

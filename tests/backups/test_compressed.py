@@ -6,6 +6,7 @@ import bz2
 import gzip
 import json
 import lzma
+import shutil
 import zipfile
 from hashlib import sha256
 from io import BytesIO
@@ -13,12 +14,15 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.backups.compressed import unpacked
+from dqshell.errors import Error
 from tests.addresses import NOBODY
 from tests.backups.awkward import everything_in
 from tests.backups.test_every_backup import as_a_program, dqshell, node
 from tests.backups.test_restore import make
 from tests.cli.program import within
 from tests.facts import Facts
+from tests.small_disk import small_disk
 
 __all__ = ["node"]
 
@@ -78,3 +82,25 @@ def test_a_damaged_file_restores_nothing(tmp_path, pack, fault):
     file.write_bytes({"cut": data[:9000], "last byte": data[:-1], "changed": changed, "text": pack(b"a,b")}[fault])
     done = within("-s", NOBODY, *FORCE, str(file), "library")
     assert (done.code, done.first) == (1, Facts(str(file))), done
+
+
+def test_a_backup_is_examined_without_being_unpacked(node, monkeypatch):
+    as_a_program(node, f"CREATE TABLE wide({', '.join(f'c{number}' for number in range(2000))})")
+    monkeypatch.setattr("dqshell.system.compression.unpacking", None)
+    done = dqshell(node, "backup", "library", "a.db.gz")
+    assert (done.code, done.stderr) == (0, Facts("a.db.gz was made, but cannot be restored", "too many columns"))
+
+
+def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):
+    file = tmp_path / "a.gz"
+    file.write_bytes(gzip.compress(b"SQLite format 3\0" + bytes(20 << 20), 1))
+    with small_disk(tmp_path / "disk", 8 << 20) as disk:
+        monkeypatch.setattr("tempfile.tempdir", str(disk))
+        monkeypatch.setenv("TMPDIR", str(disk))
+        free = [8 << 20]
+        with (
+            pytest.raises(Error, match="no space left"),
+            unpacked(str(file), lambda _: free.append(shutil.disk_usage(disk).free)),
+        ):
+            pass
+        assert (min(free) > 1 << 19, list(disk.iterdir())) == (True, [])

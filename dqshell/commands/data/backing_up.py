@@ -9,18 +9,19 @@ from dataclasses import asdict
 from functools import partial
 from typing import NamedTuple
 
-from ...backups.backup import Manifest, back_up, check_copy, extract, new_backup, publish, verify
+from ...backups.backup import Examine, Manifest, back_up, check_copy, extract, new_backup, publish, verify
 from ...backups.compressed import unpacked
 from ...backups.dump import CopyOptions
-from ...backups.obstacles import ONLY_A_PART, find_obstacle, tables_in
+from ...backups.obstacles import ONLY_A_PART, Obstacle, find_obstacle, tables_in
 from ...backups.piping import scratch_path, send
 from ...backups.unfinished import is_incomplete, staged_among
 from ...cluster.status.lookup import find_node
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...recovery.soundness import check_file
-from ...system.atomic_file import MachineError
 from ...system.compression import ending_of
+from ...system.progress import ignore
+from ...system.scratch_folder import remove_abandoned_folders
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.result import Result
@@ -36,23 +37,50 @@ class _Copy(NamedTuple):
     losses: Sequence[str] = ()
 
 
+class _Content:
+    """What matters for a later restore. It is read from the copy before that is compressed, and told afterwards."""
+
+    def __init__(self) -> None:
+        self._tables: list[str] = []
+        self._obstacle: Obstacle | None = None
+
+    def examine(self, path: str) -> None:
+        self._tables = tables_in(path)
+        self._obstacle = find_obstacle(path)
+
+    def warn_unless_restorable(self, console: Console, name: str) -> None:
+        _warn_of_staged_tables(console, self._tables, name)
+        obstacle = self._obstacle
+        if obstacle is None:
+            return
+        if obstacle.is_certain:
+            console.warning(f"{name} was made, but cannot be restored: {obstacle.reason}")
+            console.tell("hint", obstacle.advice, shown=True)
+        else:
+            console.caveat(f"whether {name} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
+
+
 def make(call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None) -> ExitCode:
     """Returns FAILED if the directory has lost a part of its log."""
     console = call.console
+    content = _Content()
+    remove_abandoned_folders()  # this may be the only command that runs regularly
 
     def copy_to(path: str) -> _Copy:
         if directory is None:
-            return _Copy(from_cluster(call, database, path, node))
+            return _Copy(from_cluster(call, database, path, node, content.examine))
         if at is None:
-            return _extract(console, directory, database, path)
-        return _extract_past(console, directory, database, path, at)
+            return _extract(console, directory, database, path, content.examine)
+        return _extract_past(console, directory, database, path, at, content.examine)
 
     if path in ("-", "/dev/stdout"):
-        copy = _to_stdout(call, copy_to)
+        copy = _to_stdout(call, copy_to, content)
     else:
         copy = copy_to(path)
         call.show(Result.record(f"{path}: {_describe(copy.manifest)}", file=path, **asdict(copy.manifest)))
-        _look_at_file(console, path)
+        if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
+            console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
+        content.warn_unless_restorable(console, path)
     for line in copy.caveats:
         console.caveat(line)
     for loss in copy.losses:
@@ -60,7 +88,7 @@ def make(call: Call, database: str, path: str, node: str | None, directory: str 
     return ExitCode.FAILED if copy.losses else ExitCode.OK
 
 
-def _to_stdout(call: Call, copy_to: Callable[[str], _Copy]) -> _Copy:
+def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -> _Copy:
     """Nothing is written before the copy is whole and checked. So a slow reader costs the node nothing."""
     console = call.console
     if call.at_prompt or console.environment.stdout_is_terminal:
@@ -79,42 +107,19 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy]) -> _Copy:
                     raise
                 advice = "Nothing was written. To keep the damaged copy, name a file instead of -."
                 raise error.amended(advice=advice) from None
-            _warn_unless_restorable(console, path, "the backup")
+            content.warn_unless_restorable(console, "the backup")
             file = files.enter_context(open(path, "rb"))
         send(file, console.environment.stdout)
     console.notice(f"wrote {_describe(copy.manifest)}")
     return copy
 
 
-def _look_at_file(console: Console, path: str) -> None:
-    if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
-        console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
-    try:
-        with unpacked(path, console.progress) as plain:
-            _warn_unless_restorable(console, plain, path)
-    except MachineError as error:
-        console.caveat(f"whether {path} can be restored is not known: {error.message}")
-
-
-def _warn_of_staged_tables(console: Console, path: str, name: str) -> None:
-    tables = tables_in(path)
+def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> None:
     if staged_among(tables) and not is_incomplete(tables):
         console.warning(
             f"{name} was made during an unfinished restore. It has the whole content from before that restore, and "
             "only this would be restored"
         )
-
-
-def _warn_unless_restorable(console: Console, path: str, name: str) -> None:
-    _warn_of_staged_tables(console, path, name)
-    obstacle = find_obstacle(path)
-    if obstacle is None:
-        return
-    if obstacle.is_certain:
-        console.warning(f"{name} was made, but cannot be restored: {obstacle.reason}")
-        console.tell("hint", obstacle.advice, shown=True)
-    else:
-        console.caveat(f"whether {name} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
 
 
 def verify_file(console: Console, path: str) -> Result:
@@ -127,21 +132,28 @@ def verify_file(console: Console, path: str) -> Result:
     unchecked: list[str] = []
     with unpacked(path, console.progress) as plain:
         manifest = verify(path, console.progress, unchecked.append, plain)
-        if is_incomplete(tables_in(plain)):
+        tables = tables_in(plain)
+        if is_incomplete(tables):
             raise Error(f"{path} is unchanged, but {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice)
-        _warn_of_staged_tables(console, plain, path)
+        _warn_of_staged_tables(console, tables, path)
     state = "unchanged, and undamaged as far as it was checked" if unchecked else "unchanged and undamaged"
     for line in unchecked:
         console.notice(line)
     return Result.record(f"{path}: {state}: {_describe(manifest)}", file=path, **asdict(manifest))
 
 
-def from_cluster(call: Call, database: str, path: str, node: str | None) -> Manifest:
+def from_cluster(call: Call, database: str, path: str, node: str | None, examine: Examine = ignore) -> Manifest:
     """Make a backup from a node of the running cluster; without `node`, from its leader."""
     console, target = call.console, call.target
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=True))
     copy = partial(
-        back_up, database=database, path=path, progress=console.progress, notice=console.notice, options=options
+        back_up,
+        database=database,
+        path=path,
+        progress=console.progress,
+        notice=console.notice,
+        options=options,
+        examine=examine,
     )
     if node is not None:
         member = find_node(console, target, node, lenient=True)
@@ -151,7 +163,7 @@ def from_cluster(call: Call, database: str, path: str, node: str | None) -> Mani
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
-def _extract(console: Console, directory: str, database: str, path: str) -> _Copy:
+def _extract(console: Console, directory: str, database: str, path: str, examine: Examine) -> _Copy:
     """Make a backup from a node's data directory."""
     from ...recovery.data_places import find_data
     from ...recovery.inspect import has_several_voters
@@ -159,7 +171,7 @@ def _extract(console: Console, directory: str, database: str, path: str) -> _Cop
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
-        manifest, inspection = extract(place, database, path, console.progress, console.notice)
+        manifest, inspection = extract(place, database, path, console.progress, console.notice, examine)
     caveats = []
     if has_several_voters(inspection):
         caveats.append(
@@ -169,7 +181,7 @@ def _extract(console: Console, directory: str, database: str, path: str) -> _Cop
     return _Copy(manifest, caveats, lacks_of_a_backup(inspection, database))
 
 
-def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> _Copy:
+def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Copy:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
     from ...history.log import open_newest
     from ...history.opened import write_moment
@@ -187,7 +199,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         check = partial(check_file, main.partial, console.progress)
         check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]
-        manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
+        manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written, examine)
     return _Copy(manifest, [] if moment.isdecimal() else [estimate_notice()])
 
 

@@ -6,7 +6,6 @@ import os
 import sqlite3
 from contextlib import closing
 from dataclasses import replace
-from tempfile import TemporaryDirectory
 from typing import Any
 
 from ...backups.backup import back_up
@@ -18,7 +17,7 @@ from ...output.console import Console
 from ...recovery.page_file import open_database
 from ...recovery.unknown_schema import skip_unknown
 from ...sql.sizes import Sizes, can_measure, measure
-from ...system.atomic_file import scratch_directory
+from ...system.scratch_folder import scratch_folder
 from ...wording import readable_size
 
 
@@ -59,7 +58,7 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
     """Measure a copy, because the server cannot measure itself. `pages` and `free` are the server's own numbers."""
     target, database = Target.of(session), session.database
     with (
-        TemporaryDirectory(prefix="dqshell-", dir=scratch_directory()) as directory,
+        scratch_folder() as directory,
         target.network.connect(session.node or session.addresses[0]) as leader,
     ):
         options = CopyOptions(console, session.readonly)

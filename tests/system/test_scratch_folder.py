@@ -1,0 +1,33 @@
+"""A temporary folder outlives a killed process only until the next run."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+from dqshell.system.scratch_folder import scratch_folder
+from tests.cli.program import surroundings
+
+KILLED = """
+import os
+from dqshell.system.scratch_folder import scratch_folder
+with scratch_folder() as folder:
+    open(folder + "/secret", "w").close()
+    os.kill(os.getpid(), 9)
+"""
+
+
+def test_only_the_folders_of_ended_processes_are_removed(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    (tmp_path / "dqshell-sandbox-1").mkdir()
+    (tmp_path / "dqshell-scratch-link").symlink_to("dqshell-sandbox-1")
+    before = set(tmp_path.rglob("*"))
+    with scratch_folder() as in_use:
+        subprocess.run([sys.executable, "-c", KILLED], env=surroundings(), check=False)
+        assert Path(in_use).is_dir()
+    assert list(tmp_path.rglob("secret"))
+    with scratch_folder():
+        pass
+    assert set(tmp_path.rglob("*")) == before
