@@ -14,11 +14,13 @@ from zipfile import BadZipFile, ZipFile
 from ...driver import Listener, Value
 from ...errors import InterfaceError
 from ...output.output_file import OUR_SHEET
+from ...system.atomic_file import MachineError
 from ...system.interrupts import raise_if_interrupted
 from ...wording import counted
 from .dialect import Form, check_header
 from .records import Record, Records
 from .source import ImportSource
+from .strict_sheet import is_strict, translate
 
 _GET_IT = (
     "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: pip install -U openpyxl, pipx inject dqshell openpyxl, "
@@ -82,7 +84,7 @@ def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
     """Yield the records, and turn the many kinds of errors that damaged files cause into InterfaceError."""
     try:
         yield from records
-    except InterfaceError:
+    except (InterfaceError, MachineError):
         raise
     except Exception as error:
         reason = str(error).removesuffix(" The cell will be treated as an error.")
@@ -109,7 +111,7 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     sheet = _chosen_sheet(book.worksheets, name, listener)
-    with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:
+    with sheet._get_source() as part:
         _check_formulas(part)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
     read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
@@ -117,6 +119,16 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     if margin:
         listener.notice(f"the table begins in column {get_column_letter(margin + 1)}")
     yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, listener)
+
+
+def _in_usual_format(source: ImportSource) -> IO[bytes]:
+    """The workbook, or a translation if it is in the Strict format. It is closed with the source."""
+    with ZipFile(source.path) as workbook:
+        if not is_strict(workbook):
+            return source.again()
+        file = source.replacement()
+        translate(workbook, file)
+        return file
 
 
 def _open_workbook(source: ImportSource) -> Any:
@@ -137,19 +149,21 @@ def _open_workbook(source: ImportSource) -> Any:
                         self.shared_strings.append(Text.from_tree(node).content)  # type: ignore[union-attr]
                         node.clear()
 
-    reader = Reader(source.again(), read_only=True, data_only=True)
+    reader = Reader(_in_usual_format(source), read_only=True, data_only=True)
     reader.read()
     return reader.wb
 
 
 def _chosen_sheet(sheets: Sequence[Any], name: str, listener: Listener) -> Any:
     """The sheet with this name or number. Without one, the first visible sheet with values. Raises InterfaceError."""
+    if not sheets:
+        raise InterfaceError("no sheet with cells was found in the workbook", advice="Save the table as csv.")
     names = [sheet.title for sheet in sheets]
     if name and name in names:
         return sheets[names.index(name)]
     if name.isdecimal() and 1 <= int(name) <= len(sheets):
         return sheets[int(name) - 1]
-    if name or not sheets:
+    if name:
         raise InterfaceError(f"there is no sheet {name!r}", advice=f"The sheets are: {', '.join(names)}.")
     visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
     chosen = next(filter(_has_values, visible), (visible or sheets)[0])

@@ -5,10 +5,12 @@ from __future__ import annotations
 import os
 from io import BufferedReader, FileIO
 from subprocess import PIPE, Popen
+from tempfile import TemporaryFile
 from typing import BinaryIO
 
 from ...errors import Error, InterfaceError, reason_of
 from ...output.progress import size_of
+from ...system.atomic_file import close, scratch_directory, scratch_space
 from ...system.environment import Reader
 from ...system.interrupts import raise_if_interrupted, wait_for_end
 
@@ -51,7 +53,7 @@ class ImportSource:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         self._file.close()
         if self._again is not None:
-            self._again.close()
+            close(self._again)
         if self._process is None:
             return
         assert self._process.stdout is not None
@@ -62,6 +64,12 @@ class ImportSource:
     def again(self) -> BinaryIO:
         """Open the same file again, for a library that needs to seek. It is closed with this one. Raises OSError."""
         self._again = _InterruptibleReader(FileIO(self.path))
+        return self._again
+
+    def replacement(self) -> BinaryIO:
+        """Instead of `again`: an empty temporary file, for the content in another form. Raises MachineError."""
+        with scratch_space():
+            self._again = TemporaryFile(dir=scratch_directory())  # noqa: SIM115
         return self._again
 
     def read(self, size: int) -> bytes:
