@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 
 from ..errors import Error
+from ..system.atomic_file import explained
 
 LOGS = ("-wal", "-journal")
 
@@ -32,6 +33,13 @@ def manifest_of(path: str) -> str:
 def reading_options(path: str) -> str:
     """The options for SQLite with which it reads an existing log, and creates none."""
     return "mode=ro" if logs_of(path) else "mode=ro&immutable=1"
+
+
+def check_logs_are_readable(path: str) -> None:
+    """Raise Error with the cause. SQLite would only say that it is unable to open the database."""
+    for log in filter(os.path.isfile, logs_of(path)):
+        with explained("read", log, sudo=True):
+            os.close(os.open(log, os.O_RDONLY))
 
 
 def check_logs_are_found(path: str) -> None:

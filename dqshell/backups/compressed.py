@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Generator, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from shutil import copyfileobj
 from tempfile import TemporaryFile
 
@@ -36,11 +37,24 @@ def compress(backup: AtomicFile, progress: ReportProgress) -> None:
 
 def is_sqlite_file(path: str) -> bool:
     """Whether this is an SQLite database with any content, plain or compressed."""
-    head = _head_of(path)
-    if compression.is_compressed(head):
-        with suppress(Error), closing(_content_of(path, path)) as pieces:
-            head = next(pieces)
-    return head == MAGIC
+    return not why_not_sqlite_file(path)
+
+
+def why_not_sqlite_file(path: str) -> str:
+    """What the path is instead, or why it cannot be read; "" for an SQLite database."""
+    try:
+        with explained("read", path):
+            if not stat.S_ISREG(os.stat(path).st_mode):
+                return f"{path} is not a file"
+        head = _head_of(path)
+        if compression.is_compressed(head):
+            with closing(_content_of(path, path)) as pieces:
+                head = next(pieces)
+    except Error as error:
+        return error.message
+    if not head:
+        return f"{path} is empty"
+    return "" if head == MAGIC else f"{path} is not an SQLite database"
 
 
 @contextmanager
@@ -66,11 +80,11 @@ def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[st
 
 
 def _head_of(path: str) -> bytes:
-    """Empty if it cannot be read, which whoever opens it reports."""
-    if os.path.isfile(path):
-        with suppress(OSError), open(path, "rb") as file:
-            return file.read(len(MAGIC))
-    return b""
+    """Empty if it is not a file, which whoever opens it reports. Raises Error."""
+    if not os.path.isfile(path):
+        return b""
+    with explained("read", path, sudo=True), open(path, "rb") as file:
+        return file.read(len(MAGIC))
 
 
 def _content_of(path: str, name: str) -> Generator[bytes]:

@@ -17,7 +17,7 @@ from ..sqltext.quoting import fold, quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..system.atomic_file import explained
 from ..system.progress import ReportProgress
-from .companions import beside, check_logs_are_found, logs_of, reading_options
+from .companions import beside, check_logs_are_found, check_logs_are_readable, logs_of, reading_options
 from .unfinished import staged_among
 
 Result = TypeVar("Result")
@@ -200,6 +200,7 @@ def _open(path: str, name: str) -> sqlite3.Connection:
     if not header.startswith(MAGIC):
         raise Error(f"{name} is not an SQLite database")
     check_logs_are_found(path)
+    check_logs_are_readable(path)
     # SQLite fills the rest of a last page with zeros, and its check cannot tell those from a value.
     expected = page_count(header) * page_size(header)
     if size < expected and size % page_size(header) and not logs_of(path):

@@ -10,8 +10,9 @@ from contextlib import ExitStack, closing, contextmanager
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
+from ..backups.companions import check_logs_are_readable, reading_options
 from ..backups.compressed import unpacked
-from ..data_directory.header import COUNTER, database_size
+from ..data_directory.header import COUNTER, JOURNAL_MODE, database_size
 from ..data_directory.source import PIECE
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
@@ -21,6 +22,7 @@ from ..recovery.packed import PackedFolder
 from ..recovery.page_file import open_database, scratch_database
 from ..recovery.unknown_schema import skip_unknown
 from ..sqltext.schema import SchemaObject
+from ..system.atomic_file import explained
 from ..system.interrupts import forget, note, raise_if_interrupted
 from ..system.progress import ReportProgress, ignore
 from ..wire import messages
@@ -84,8 +86,14 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
     """Yield a node that serves an SQLite file as it is, which may be compressed. Raises Error."""
     with ExitStack() as stack:
         with unpacked(path, ignore) as plain:  # a copy has no name afterwards, so even kill -9 leaves nothing of it
-            file = stack.enter_context(open(plain, "rb", buffering=0))
-            options = "mode=ro" if plain == path else "mode=ro&immutable=1"
+            with explained("read", path, sudo=True):
+                file = stack.enter_context(open(plain, "rb", buffering=0))
+            check_logs_are_readable(plain)
+            # For a file in WAL mode, SQLite creates two more beside it, unless it is told that nobody writes.
+            may_create = os.access(os.path.dirname(os.path.realpath(path)), os.W_OK)
+            options = reading_options(plain)
+            if plain == path and (may_create or os.pread(file.fileno(), 2, JOURNAL_MODE) != b"\2\2"):
+                options = "mode=ro"
             connection = stack.enter_context(closing(open_database(plain, options)))
         try:
             unknown = skip_unknown(connection)

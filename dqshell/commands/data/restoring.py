@@ -141,14 +141,21 @@ def _open(call: Call, file: str) -> SqliteFile:
     if file == "-" or (os.path.exists(file) and Path(file).is_fifo()):
         return _receive(call, file)
     with unpacked(file, console.progress) as plain:
-        if backup.has_manifest(file):
-            backup.verify(file, console.progress, plain=plain)
-        elif os.path.lexists(manifest_of(file)):
-            console.caveat(f"{manifest_of(file)} is not the manifest of a backup, so {file} is not compared with it")
+        if os.path.lexists(manifest_of(file)):
+            _compare_with_manifest(console, file, plain)
         check_restorable(plain, file)
         if plain == file:
             return SqliteFile(file, console.progress)
         return SqliteFile(plain, console.progress, piped_from=file, origin=os.path.realpath(file))
+
+
+def _compare_with_manifest(console: Console, file: str, plain: str) -> None:
+    try:
+        backup.read_manifest(file)
+    except Error as error:
+        console.caveat(f"{error.message}, so {file} is not compared with it")
+    else:
+        backup.verify(file, console.progress, plain=plain)
 
 
 def _receive(call: Call, file: str) -> SqliteFile:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
+
 import click
 
-from ...backups.compressed import is_sqlite_file
+from ...backups.compressed import is_sqlite_file, why_not_sqlite_file
 from ...errors import InterfaceError
 from ...history.opened import session_on
 from ...sql.executor import check_reads
@@ -38,7 +40,10 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
         database = call.database
     # An SQLite file holds only one database, so that needs no name.
     if database is None and not (directory is not None and is_sqlite_file(directory)):
-        raise InterfaceError("name the database", advice=shell_command("dqshell", "size", "DATABASE"))
+        problem = "name the database"
+        if directory is not None and not os.path.isdir(directory):
+            problem = f"{why_not_sqlite_file(directory)}. For a node's data, {problem}"
+        raise InterfaceError(problem, advice=shell_command("dqshell", "size", "DATABASE"))
     if directory is not None:
         with (
             open_offline(console, directory, database or "", None) as data,

@@ -72,6 +72,8 @@ def sql(call: Call, *words: str) -> int:
         _check_behind_server(words)
         call.values["servers"] = GIVEN.values["servers"] = words[0]
         words = words[1:]
+    if words:
+        _check_for_a_file(call, words[0])
     may_be_command = bool(words) and not call.named  # without the word "sql", the first word may be a mistyped command
     if may_be_command:
         _check_for_a_command(call, words)
@@ -172,6 +174,26 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
     if has_cluster_option or (call.names_cluster and "/" not in words[0]):
         return False
     return is_sqlite_file(words[0])
+
+
+def _check_for_a_file(call: Call, word: str) -> None:
+    """Raise ConfigurationError if the first word can only mean a file, which `_is_offline` could not use."""
+    if is_to_be_run(word) or not ("/" in word or os.path.isfile(word) or os.path.islink(word)):
+        return
+    if call.names_cluster:
+        # The environment's cluster must not get the SQL for a file that would be opened if we could read it.
+        has_cluster_option = call.values["cluster"] or call.values["servers"]
+        is_unreadable = "/" in word and os.path.isfile(word) and not os.access(word, os.R_OK)
+        if has_cluster_option or not is_unreadable:
+            return
+    elif call.chosen["servers"]:  # the user has accepted the only cluster that is known
+        return
+    from ...backups.compressed import why_not_sqlite_file
+
+    advice = "If you mean a database of a cluster, name the cluster with -s or -C."
+    if os.path.isdir(word):
+        advice = "To open a node's data directory, name it with --directory, and then the database."
+    raise ConfigurationError(why_not_sqlite_file(word), advice=advice)
 
 
 def _run_offline(call: Call, words: Sequence[str]) -> int:
