@@ -25,6 +25,7 @@ from ..sqltext.schema import SchemaObject
 from ..system.atomic_file import explained
 from ..system.interrupts import forget, note, raise_if_interrupted
 from ..system.progress import ReportProgress, ignore
+from ..system.shell_command import shell_command
 from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART
@@ -54,6 +55,11 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
             raise InterfaceError(f"{context}: the node no longer has the older data that this needs", advice=advice)
         pages = moment.databases.get(database)
         if pages is None or not _has_content(pages):
+            if log.loss and index == log.last:
+                raise ProgrammingError(
+                    f"the log in {log.place.shown} is damaged, and has no database {database!r} up to entry {index}",
+                    advice=f"To see the damage, run: {shell_command('dqshell', 'inspect', log.place.shown)}",
+                )
             known = ", ".join(log.databases()) or "none"
             raise ProgrammingError(
                 f"there is no database {database!r} after entry {index}", advice=f"Known databases: {known}."

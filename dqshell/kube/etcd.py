@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import ssl
 from base64 import b64encode
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from itertools import takewhile
@@ -13,6 +15,7 @@ from math import ceil
 from typing import Any
 from urllib.parse import urlsplit
 
+from ..driver.transport.certificate import where_from
 from ..errors import (
     Cancelled,
     ConfigurationError,
@@ -67,6 +70,22 @@ def _base64(data: bytes) -> str:
     return b64encode(data).decode()
 
 
+@contextmanager
+def _loading(*files: str | None) -> Iterator[None]:
+    """Name the file in an error of OpenSSL, which does not. Raises ConfigurationError."""
+    try:
+        yield
+    except OSError as error:
+        paths = [path for path in files if path]
+        reason = reason_of(error)
+        if isinstance(error, ssl.SSLError):
+            reason = f"the content is not valid PEM, is encrypted, or does not match ({reason})"
+        else:
+            paths = [path for path in paths if not os.access(path, os.R_OK)] or paths
+        names = " and ".join(map(where_from, paths))
+        raise ConfigurationError(f"cannot use the certificates for etcd: {names}: {reason}") from None
+
+
 class Etcd:
     """A connection to one member. Raises ConfigurationError."""
 
@@ -87,14 +106,13 @@ class Etcd:
                 raise ConfigurationError(f"certificates were given, but {self.url} does not begin with https")
             self._connection = HTTPConnection(host, port, timeout=_TIMEOUT)
             return
-        try:
+        with _loading(ca):
             context = ssl.create_default_context(cafile=ca)
-            # The defaults depend on the version of Python. Those of 3.13 refuse an authority without a key usage.
-            context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
-            if cert:
+        # The defaults depend on the version of Python. Those of 3.13 refuse an authority without a key usage.
+        context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
+        if cert:
+            with _loading(cert, key):
                 context.load_cert_chain(cert, key, password="")
-        except OSError as error:
-            raise ConfigurationError(f"cannot use the certificates for etcd: {reason_of(error)}") from None
         self._connection = HTTPSConnection(host, port, timeout=_TIMEOUT, context=context)
 
     def close(self) -> None:

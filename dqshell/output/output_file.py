@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 from typing import IO, TYPE_CHECKING
 
@@ -64,6 +65,7 @@ class OutputFile:
                 self._target = BufferedWriter(self._writer, _BUFFER_SIZE)
                 file = packer(path, self._target)
             except OSError as error:
+                self._give_up_target()
                 raise InterfaceError(f"cannot write {path}: {reason_of(error)}") from None
         self._file = TextIOWrapper(file, "utf-8", "surrogateescape", "")
 
@@ -114,11 +116,17 @@ class OutputFile:
         except OSError as error:
             raise self._write_error(error) from None
         finally:
+            self._give_up_target()
             code = 0
             if self._process is not None:
                 code = wait_for_end(self._process, has_terminal=True)
         if code:
             raise Error(f"{self.path[1:]} ended with {code}")
+
+    def _give_up_target(self) -> None:
+        if self._target is not None:
+            with suppress(OSError):  # closing repeats the write that has failed
+                self._target.close()
 
     def _write_error(self, error: OSError) -> Error:
         return Error(f"cannot write {self.path}: {reason_of(error)}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from contextlib import ExitStack
 from importlib import import_module
 from io import BufferedWriter
 from typing import IO
@@ -46,17 +47,21 @@ def new_zip_member(file: IO[bytes], name: str, others: Mapping[str, str]) -> IO[
     from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
     archive = ZipFile(file, "w", ZIP_DEFLATED)
-    for other, text in others.items():
-        archive.writestr(other, text)
     member = ZipInfo(name)
     member.compress_type = ZIP_DEFLATED
     member.external_attr = 0o644 << 16  # the upper half holds the permissions of Unix
-    opened = archive.open(member, "w", force_zip64=True)  # its size is not known yet
+    # An archive that stays open after a failure writes again when it is collected, and prints a traceback.
+    with ExitStack() as on_failure:
+        on_failure.callback(archive.close)
+        for other, text in others.items():
+            archive.writestr(other, text)
+        opened = archive.open(member, "w", force_zip64=True)  # its size is not known yet
+        on_failure.pop_all()
 
     class ZipMember(BufferedWriter):
         def close(self) -> None:
-            super().close()
-            archive.close()
+            with archive:
+                super().close()
 
     return ZipMember(opened, _BUFFER_SIZE)
 

@@ -106,7 +106,7 @@ def archive(
         if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
-            if os.path.isdir(to):  # perhaps it only cannot be read
+            if not os.path.isfile(to):  # perhaps it is missing, or cannot be read
                 with explained("read", to, sudo=True):
                     os.listdir(to)
             raise Error(f"{to} is not an archive")
