@@ -12,11 +12,12 @@ import re
 import shlex
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from importlib import import_module
 from pathlib import Path
 
@@ -378,3 +379,21 @@ def test_a_full_disk_for_output(scene: Scene) -> None:
         assert scene.use in STREAM_WRITERS or content(disk) == before
 
     with_a_small_disk(disk, work)
+
+
+@pytest.mark.parametrize("use", READERS[:1], ids=str)
+def test_a_file_in_wal_mode_needs_a_readable_wal_and_no_writable_folder(scene: Scene) -> None:
+    scene.check_it_works()
+    with closing(sqlite3.connect(scene.path, isolation_level=None)) as writer:
+        writer.executescript("PRAGMA journal_mode=WAL; CREATE TABLE u(a)")
+        with denied(scene, [Path("d.db-wal")], 0):
+            scene.check_message(scene.run(), "permission denied", "d.db-wal")
+    with denied(scene, [Path()], 0o500):
+        scene.check_it_works()
+
+
+@pytest.mark.parametrize("use", [Use("sql database", "{} 'SELECT 1'", "d.db")], ids=str)
+def test_sql_for_an_unreadable_file_does_not_go_to_the_cluster_of_the_environment(scene: Scene) -> None:
+    scene.check_it_works()
+    with denied(scene, scene.files(), 0):
+        scene.check_message(scene.run(), "permission denied")
