@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import os
-import shutil
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
-from tempfile import mkdtemp
 from urllib.parse import quote
 
 from ..errors import Error, Refused, reason_of
+from ..system.scratch_folder import temporary_folder
 from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
 from .catalog import LAST_APPLIED, Stored
 from .caveats import Caveats, address_of, keeps_address
@@ -162,13 +161,9 @@ def export(
             raise Refused(f"{path} already exists, and is not an empty directory", advice="Choose another name.")
         target = os.path.realpath(path)
         os.makedirs(os.path.dirname(target), exist_ok=True)
-        partial = mkdtemp(prefix=f"{os.path.basename(target)}.partial-", dir=os.path.dirname(target))
-        try:
+        with temporary_folder(os.path.dirname(target), f"{os.path.basename(target)}.partial-dqshell-") as partial:
             exported = _write(objects, services, partial, progress)
             os.rename(partial, target)
-        except BaseException:
-            shutil.rmtree(partial, ignore_errors=True)
-            raise
     except OSError as error:
         raise Error(f"cannot write {path}: {reason_of(error)}") from None
     return exported

@@ -9,7 +9,7 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from shutil import rmtree
 from tempfile import mkdtemp
 from typing import BinaryIO
@@ -23,23 +23,30 @@ _MOST_SPARE_BYTES = 1 << 24
 @contextmanager
 def scratch_folder() -> Iterator[str]:
     """An empty, private folder, which is removed with all that is in it. Raises MachineError."""
-    remove_abandoned_folders()
-    with scratch_space():
-        top, descriptor = _new_locked_folder()
+    with ExitStack() as stack:
+        with scratch_space():
+            folder = stack.enter_context(temporary_folder(scratch_directory(), _PREFIX))
+        yield folder
+
+
+@contextmanager
+def temporary_folder(place: str, prefix: str) -> Iterator[str]:
+    """The same below `place`, where only our folders begin with `prefix`. To keep it, rename it. Raises OSError."""
+    _remove_abandoned(place, prefix)
+    top, descriptor = _new_locked_folder(place, prefix)
     try:
         folder = os.path.join(top, "files")
-        with scratch_space():
-            os.mkdir(folder)
+        os.mkdir(folder, 0o700)
         yield folder
     finally:
         os.close(descriptor)  # first, because NFS keeps a name for a file that is open
         rmtree(top, ignore_errors=True)
 
 
-def _new_locked_folder() -> tuple[str, int]:
+def _new_locked_folder(place: str, prefix: str) -> tuple[str, int]:
     """Until it is locked, another run may take a new folder for abandoned. We then make another one."""
     while True:
-        top = mkdtemp(prefix=_PREFIX, dir=scratch_directory())
+        top = mkdtemp(prefix=prefix, dir=place)
         with suppress(FileNotFoundError):
             descriptor = _open_lock(top)
             if try_to_lock(descriptor) and os.fstat(descriptor).st_nlink:
@@ -53,9 +60,14 @@ def _open_lock(top: str) -> int:
 
 def remove_abandoned_folders() -> None:
     """Remove what killed runs of this user have left, as far as that is possible."""
-    with suppress(OSError), os.scandir(scratch_directory()) as entries:
+    with suppress(OSError):  # no directory may be usable
+        _remove_abandoned(scratch_directory(), _PREFIX)
+
+
+def _remove_abandoned(place: str, prefix: str) -> None:
+    with suppress(OSError), os.scandir(place) as entries:
         for entry in entries:
-            if entry.name.startswith(_PREFIX):
+            if entry.name.startswith(prefix):
                 with suppress(OSError):  # above all, if it is in use
                     _remove_unless_locked(entry)
 
