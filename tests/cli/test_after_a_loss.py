@@ -173,7 +173,9 @@ def test_a_copy_for_a_drill_is_no_second_cluster(fresh_cluster: ClusterFactory, 
     cluster.kill(node.number)
     copy = str(shutil.copytree(node.home, tmp_path / "copy"))
     with nobody() as unused:
-        assert within("recover", copy, "--keep", node.address, "--move", f"{node.address}={unused}", "--yes").code == 0
+        moved = ("--keep", node.address, "--move", f"{node.address}={unused}")
+        # Old nodes leave no lock file, so only --force tells that the nodes on this machine do not use the copy.
+        assert within("recover", copy, *moved, "--yes", "--force").code == 0
         assert "two clusters" not in run(cluster, "health", "--directory", copy).stdout
 
 
