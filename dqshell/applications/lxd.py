@@ -21,7 +21,7 @@ from urllib.parse import quote
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
-from ..data_directory.files import Folder
+from ..data_directory.files import Folder, neighbour
 from ..sqltext.quoting import text_literal
 from ..system.shell_command import shell_command, tool_command
 from .application import Application, has_columns
@@ -341,7 +341,7 @@ def _failure_domain_sql(tables: Tables) -> str:
 
 def _local_db_of(directory: str) -> str:
     """The local.db of a data directory."""
-    return os.path.join(os.path.dirname(os.path.realpath(directory)), _LOCAL)
+    return neighbour(directory, _LOCAL)
 
 
 @contextmanager
@@ -350,12 +350,13 @@ def _local_file(files: Folder) -> Iterator[str]:
     if files.path:
         yield _local_db_of(files.path)
         return
-    from tempfile import NamedTemporaryFile
+    from ..system.scratch_folder import scratch_folder
 
-    with files.open(_Family.beside) as packed, NamedTemporaryFile(prefix="dqshell-") as copy:
-        shutil.copyfileobj(packed, copy)
-        copy.flush()
-        yield copy.name
+    with files.open(_Family.beside) as packed, scratch_folder() as folder:
+        path = os.path.join(folder, _LOCAL)
+        with open(path, "wb") as copy:
+            shutil.copyfileobj(packed, copy)
+        yield path
 
 
 def _raft_nodes(path: str) -> list[tuple[int, str, int, str]]:

@@ -18,7 +18,7 @@ from typing import Any
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
-from ..data_directory.files import Folder
+from ..data_directory.files import Folder, neighbour
 from ..sqltext.quoting import text_literal
 from ..system import small_files
 from ..system.shell_command import tool_command
@@ -247,7 +247,7 @@ class _K8sd(Microcluster):
         usual = self.directories[0]
         state = usual
         if directory:
-            state = os.path.dirname(os.path.realpath(directory))
+            state = os.path.dirname(neighbour(directory, _DAEMON))
         words = ["/snap/k8s/current/bin/k8sd", "cluster-recover", f"--state-dir={state}"]
         # The root directory of the machine, which is not ours if its disk is mounted here.
         machine = state.removesuffix(usual) if state.endswith(usual) else ""
@@ -286,7 +286,7 @@ def _moving_sql(recovery: Recovered) -> str:
 
 def _state_file(directory: str, name: str) -> str:
     """A file in the state directory that a data directory is in."""
-    return os.path.join(os.path.dirname(os.path.realpath(directory)), name)
+    return os.path.join(os.path.dirname(neighbour(directory, _DAEMON)), name)
 
 
 def _truststore_files(directory: str) -> list[str]:

@@ -71,7 +71,9 @@ class Folder:
 
     def open(self, name: str) -> BinaryIO:
         """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
-        return open(os.path.join(self.path, name), "rb", opener=_open_regular)
+        is_neighbour = name.startswith("../")
+        path = neighbour(self.path, name.removeprefix("../")) if is_neighbour else os.path.join(self.path, name)
+        return open(path, "rb", opener=_open_regular)
 
     @contextmanager
     def source(self, name: str) -> Iterator[ByteSource]:
@@ -186,6 +188,18 @@ class _Part(io.RawIOBase):
         count = os.preadv(self._descriptor, [room], self._start + self._position) if room else 0
         self._position += count
         return count
+
+
+def neighbour(directory: str, name: str) -> str:
+    """The path of a file that an application keeps beside its data directory.
+
+    If the directory is a link to another disk, the file is beside the link. If the user has made a link to the
+    directory, it is beside that.
+    """
+    beside_link = os.path.join(os.path.realpath(os.path.dirname(os.path.abspath(directory))), name)
+    if os.path.islink(os.path.abspath(directory)) and os.path.exists(beside_link):
+        return beside_link
+    return os.path.join(os.path.dirname(os.path.realpath(directory)), name)
 
 
 def open_part(descriptor: int, start: int, size: int) -> BinaryIO:

@@ -13,7 +13,8 @@ from pathlib import Path
 
 from ..applications import PLAIN, Application
 from ..applications.facts import Recovered
-from ..system.atomic_file import explained, scratch_directory
+from ..system.atomic_file import explained
+from ..system.scratch_folder import scratch_folder
 from ..wording import listed
 from . import placing
 from .data_owner import CLUSTER, INFO
@@ -66,17 +67,15 @@ class NewMachine:
 
     def corrected(self, recovered: Recovered) -> bytes | None:
         """The content of MEMBER in the recovered directory; None if it needs none. Raises Error."""
-        from tempfile import TemporaryDirectory
-
         files = self.files
         if not (self.saved and files):
             return None
         if not self.saved.address or self.saved.absent:  # there is no list of members to correct
             return replace(self.saved, files=files).encode()
-        with explained("correct", MEMBER), TemporaryDirectory(prefix="dqshell-", dir=scratch_directory()) as root:
-            secret = self.application.files.secret
+        with explained("correct", MEMBER), scratch_folder() as root:
             for name, file in files.items():
-                if not any(map((path := Path(root, name)).match, secret)):
+                if not self.application.files.is_secret(name):
+                    path = Path(root, name)
                     path.parent.mkdir(parents=True, exist_ok=True)
                     path.write_bytes(file.content)
             self.application.correct_files(

@@ -283,3 +283,17 @@ def test_a_link_is_recovered_and_undone_on_its_disk(lxd: Machine, tmp_path: Path
     assert contents(tmp_path / "disk/data") == contents(node.data) != before
     assert node.run("recover", "--undo", "--yes", node.data).code == 0
     assert (node.data.is_symlink(), contents(node.data)) == (True, before)
+
+
+@pytest.mark.parametrize("link", ["in place of the directory", "of the user"])
+def test_the_files_beside_a_linked_directory_are_corrected(lxd: Machine, tmp_path: Path, link: str) -> None:
+    (tmp_path / "other").mkdir()
+    node = Machine(tmp_path / "other", "lxd", "nodes", "nodes_roles")
+    if link == "of the user":
+        (path := tmp_path / "shortcut").symlink_to(node.data)
+    else:
+        (path := node.data).symlink_to(shutil.move(node.data, tmp_path / "disk"))
+    assert node.run("recover", "--yes", "--keep", ONE, path).code == 0
+    assert node.local("SELECT address FROM raft_nodes") == [(ONE,)]
+    assert node.run("recover", "--undo", "--yes", path).code == 0
+    assert len(node.local("SELECT address FROM raft_nodes")) == 3
