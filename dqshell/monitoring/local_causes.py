@@ -16,7 +16,7 @@ from .sizes import STEP
 
 
 def add_local_causes(findings: HealthFindings, context: Context, view: View, directory: str | None) -> None:
-    """Say why the node of this machine does not answer, if it does not. Raises Interrupted.
+    """Say why the node of this machine does not answer, or is a cluster of its own. Raises Interrupted.
 
     Its data is in `directory`, or else in that of the application which -C names.
     """
@@ -25,7 +25,7 @@ def add_local_causes(findings: HealthFindings, context: Context, view: View, dir
         application = None
     if directory is None and application is not None:
         directory = application.data_directory(application.home)
-    if directory is None or all(node.is_online for node in view.nodes):
+    if directory is None or all(node.is_online and not node.stands_alone for node in view.nodes):
         return
     try:
         findings.problems += _causes_in_directory(context, view, application, directory)

@@ -33,27 +33,27 @@ def causes(
     progress: ReportProgress,
     ask: Ask = lambda _: [],
 ) -> Iterator[str]:
-    """Yield a text for each cause, with its cure; none if the directory's node answers. Raises OSError.
+    """Yield a text for each cause, with its cure; for a node that answers, only a second cluster. Raises OSError.
 
     `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
     for `inspect`. `ask` reaches the members that only the node's files name.
     """
     view = asked or View([])
     owner = owner_of(place.files)
-    if any(node.address == owner.address and node.is_online for node in view.nodes):
+    if any(node.address == owner.address and node.is_online and not node.stands_alone for node in view.nodes):
         return
     cluster = named.name if named else None
     inspection = inspect(place, library, progress, cluster)
     # The log may know the address better than the program's own files do.
     address = inspection.member.address if inspection.member else owner.address
-    if any(node.address == address and node.is_online for node in view.nodes):
-        return
     application = named or application_of(owner, inspection.directory, place.shown, None)
     subject = f"the node of {place.shown}"
     if address:
         subject = f"the node of this machine, {address},"
     if split := two_clusters(inspection, application, view, subject):
         yield from split
+        return
+    if any(node.address in (address, owner.address) and node.is_online for node in view.nodes):
         return
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:

@@ -138,6 +138,16 @@ def test_of_two_clusters_the_old_one_is_kept(split: Sandbox) -> None:
     assert run(split, "health", "-q").stdout == Facts("green: 3 voters")
 
 
+def test_two_clusters_are_recognised_while_the_recovered_node_runs(split: Sandbox) -> None:
+    first, _, own = split.addresses
+    # A leader sends nothing to a spare, so the node survives. As a voter, it does so only by chance.
+    assert within("-s", first, "assign", own, "spare", "--yes", "--force").code == 0
+    split.start(3)
+    wait_until(lambda: named_leader(own) == own, "the recovered node does not lead")
+    assert advice_for(split)[0] == Facts("keep this node stopped")
+    assert "two clusters" not in within("-s", first, "health", "--directory", split.nodes[0].home).stdout
+
+
 def test_a_drained_voter_that_stays_off_is_named_and_removed(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(3, UNHURRIED_MS)
     node = cluster.nodes[leader_of(cluster) % 3]

@@ -118,6 +118,12 @@ class Node:
         return self.is_online and self.role == STANDBY and not self.members
 
     @property
+    def stands_alone(self) -> bool:
+        """Whether it is the only voter by its own list of members, but is not the cluster's leader."""
+        voters = [member.address for member in self.members if member.role == VOTER]
+        return self.is_online and not self.is_leader and voters == [self.listed_as or self.address]
+
+    @property
     def said(self) -> str:
         """Its answer about the leader, or why there was none."""
         if self.error is not None:
