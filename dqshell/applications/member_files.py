@@ -39,6 +39,10 @@ class MemberFiles:
         """The patterns of the files without which this kind of server does not come back."""
         return self.needed + self.needed_in_cluster if is_clustered else self.needed
 
+    def is_vital(self, path: str, is_clustered: bool) -> bool:
+        """Whether the member is known to depend on this file, if it has it."""
+        return any(fnmatchcase(path, pattern) for pattern in self.required(is_clustered) + self.lasting)
+
     def absent(self, present: Sequence[str], is_clustered: bool = True) -> list[str]:
         """The needed files that are not among these."""
         return [pattern for pattern in self.required(is_clustered) if not matching(present, pattern)]

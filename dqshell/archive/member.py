@@ -16,6 +16,7 @@ from ..errors import Error
 from ..recovery.data_owner import APP, owner_of
 from ..recovery.member_database import copy_database, is_sound_database, values_in
 from ..recovery.member_flaws import Flaw, Grade
+from ..recovery.placing import is_inside
 from ..recovery.private_keys import has_private_key
 from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from ..system import small_files
@@ -58,7 +59,7 @@ class LiveMember:
         """The member's files, relative to its root. A folder that we may not read stands for its files."""
         files = self._application.files
         patterns = files.public + files.secret if self._has_files else ()
-        return sorted({path for pattern in patterns for path in _matching(self._root, pattern)})
+        return sorted({path for pattern in patterns for path in _matching(self._root, pattern, self._directory)})
 
     def times(self) -> list[tuple[str, float]]:
         """When each file was last written. Raises OSError."""
@@ -105,22 +106,27 @@ class LiveMember:
         files = {}
         for name in paths:
             is_wanted = with_keys or not self._application.files.is_secret(name)
-            if name in earlier or (is_wanted and not self._is_beyond_reach(name)):
+            if (name in earlier or (is_wanted and not self._is_forbidden(name))) and not self._is_too_large(name):
                 files[name] = self._read_file(name)
         with explained("read", self._directory):
             owner = owner_name(os.stat(self._directory))
         withheld = [path for path in paths if path not in files]
         return SavedMember(self._application.name, self._address, self._root, owner, files, withheld)
 
-    def _is_beyond_reach(self, name: str) -> bool:
-        """Whether this is in a folder that may contain anything, and is too large, or may not be read."""
+    def _is_forbidden(self, name: str) -> bool:
+        """Whether this is in a folder that may contain anything, and may not be read."""
         if name.endswith("/"):  # a folder that may not be read
             return True
+        is_free = self._application.files.is_in_free_folder(name)
+        return is_free and not os.access(os.path.join(self._root, name), os.R_OK, effective_ids=True)
+
+    def _is_too_large(self, name: str) -> bool:
+        """Whether this is in a folder that may contain anything, and is too large to be saved. Raises Error."""
         if not self._application.files.is_in_free_folder(name):
             return False
         path = os.path.join(self._root, name)
         with explained("read", path):
-            return not os.access(path, os.R_OK, effective_ids=True) or os.path.getsize(path) > _LARGEST_FILE_BYTES
+            return os.path.getsize(path) > _LARGEST_FILE_BYTES
 
     def _demand_access(self, names: Iterable[str]) -> None:
         """A file in a folder that we may not read must not pass for a removed one. Raises Error."""
@@ -151,6 +157,8 @@ class LiveMember:
             if with_keys and any(flaw.grade < Grade.UNKNOWN for flaw in unusable.values()):
                 raise FlawedMember(problem, advice="Repair the member's files, and run this again.")
             (notes.warnings if with_keys else notes.reminders).append(problem)
+        if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
+            notes.reminders.append(f"in {self._root}, {_in_words(others)}. That matters only if the member uses it")
         if new.withheld and with_keys:
             limit = readable_size(_LARGEST_FILE_BYTES)
             notes.reminders.append(f"left out, because unreadable or larger than {limit}: {listed(new.withheld)}")
@@ -166,14 +174,20 @@ class LiveMember:
         return notes
 
 
-def _matching(root: str, pattern: str) -> Iterator[str]:
-    """Yield the files below `root` that match a pattern of `MemberFiles`, and the folders that may not be read."""
+def _matching(root: str, pattern: str, data: str) -> Iterator[str]:
+    """Yield the files below `root` that match a pattern of `MemberFiles`, and the folders that may not be read.
+
+    A link is not followed into the data directory `data`, whose files would replace the recovered ones.
+    """
     if not pattern.endswith(EVERYTHING_BELOW):
         yield from (name for name in glob(pattern, root_dir=root) if os.path.isfile(os.path.join(root, name)))
         return
     errors: list[OSError] = []
     top = os.path.join(root, pattern.removesuffix(EVERYTHING_BELOW))
     for folder, folders, names in os.walk(top, onerror=errors.append, followlinks=True):
+        if is_inside(folder, data):
+            folders.clear()
+            continue
         folders[:] = [name for name in folders if not _leads_back(os.path.join(folder, name), root)]
         paths = (os.path.join(folder, name) for name in names)
         yield from (os.path.relpath(path, root) for path in paths if os.path.isfile(path))

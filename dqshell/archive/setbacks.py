@@ -2,10 +2,11 @@
 
 the present file                                      the saved one
 is sound, or at least as good as the saved one        is replaced
+is empty, and neither vital nor of a known form       is replaced, like a list of tokens that are used up
 is empty, cut short, damaged, or something else       stays
 is a key or certificate that does not fit the other   stays
 is missing, and the application never removes it      stays
-is missing, but the other half of its pair is there   stays
+is missing, but the other half of its pair is there   stays, unless it is in a folder of the user's
 is missing otherwise                                  is removed
 
 If one half of a pair stays, so does the other, because an old key is of no use with a new certificate.
@@ -17,7 +18,17 @@ import os
 from collections.abc import Collection
 from fnmatch import filter as matching
 
-from ..recovery.member_flaws import CUT_SHORT, MISSING, Flaw, Grade, flaw_of, is_cut_from, misfits, partner_of
+from ..recovery.member_flaws import (
+    CUT_SHORT,
+    MISSING,
+    Flaw,
+    Grade,
+    flaw_of,
+    has_known_form,
+    is_cut_from,
+    misfits,
+    partner_of,
+)
 from ..recovery.saved_member import SavedMember
 
 
@@ -26,7 +37,10 @@ def setbacks(saved: SavedMember, present: SavedMember) -> dict[str, Flaw]:
     earlier, contents = saved.contents, present.contents
     found = dict.fromkeys(_lost(saved, present), MISSING)
     for path in earlier.keys() & contents.keys():
-        if contents[path] != earlier[path] and (flaw := _worsening(path, contents[path], earlier[path])):
+        may_be_empty = not (has_known_form(path) or saved.is_vital(path))
+        if contents[path] == earlier[path] or (may_be_empty and not contents[path].strip()):
+            continue
+        if flaw := _worsening(path, contents[path], earlier[path]):
             found[path] = flaw
     were_misfits = misfits(earlier)
     for key, flaw in misfits(contents).items():
@@ -57,8 +71,8 @@ def _lost(saved: SavedMember, present: SavedMember) -> set[str]:
     """The saved files that have gone, although the application cannot have removed them on purpose."""
     paths = present.paths
     gone = [path for path in saved.files if path not in paths]
-    lost = {path for path in gone if partner_of(path) in paths}
     files = saved.application.files
+    lost = {path for path in gone if partner_of(path) in paths and not files.is_in_free_folder(path)}
     for pattern in files.required(is_clustered=bool(saved.address)) + files.lasting:
         if not matching(paths, pattern):
             lost.update(matching(gone, pattern))

@@ -16,6 +16,7 @@ from ..sqltext.quoting import quoted, text_literal
 from ..sqltext.schema import Query, SchemaReader
 
 _CERTIFICATE_COLUMN = re.compile(r"(^|_)(cert|certificate|fingerprint|identifier|pem|public_key)$", re.IGNORECASE)
+_TABLES_OF_IMAGES = ("images", "images_source")  # their fingerprints and certificates are no member's
 
 
 class Stray(NamedTuple):
@@ -48,11 +49,11 @@ def find_strays(
     for table in schema.stored_tables():
         columns = [column.name for column in table.writable_columns]
         wanted = list(filter(_CERTIFICATE_COLUMN.search, columns))
-        if not wanted:
+        if not wanted or table.name in _TABLES_OF_IMAGES:
             continue
         selected = ", ".join(f"+{quoted(column)}" for column in wanted)  # servers convert by a declared type
-        belongs = " OR ".join(
-            f"{quoted(column)} IN ({ids if (table.name, column) in references else names})" for column in columns
+        belongs = " OR ".join(  # without the plus, the name "1" would equal the number 1
+            f"+{quoted(column)} IN ({ids if (table.name, column) in references else names})" for column in columns
         )
         for row in query(f"SELECT {selected} FROM {quoted(table.name)} WHERE {belongs}", []):
             texts = {

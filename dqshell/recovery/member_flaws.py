@@ -39,6 +39,7 @@ _DAMAGED = Flaw("is damaged")
 _NO_YAML = Flaw("is not the YAML that it should be", Grade.UNKNOWN)
 
 _BEGIN = b"-----BEGIN "
+_KEY_LABEL = b"PRIVATE KEY-----"
 _PEM_BLOCK = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----((?:[^-]|-(?!----))*)-----END \1-----")
 _DER_KEY_LABELS = (b"PRIVATE KEY", b"RSA PRIVATE KEY", b"EC PRIVATE KEY")
 _UUID = re.compile(rb"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
@@ -66,7 +67,7 @@ def is_cut_from(path: str, content: bytes, earlier: bytes) -> bool:
     ends_within_line = earlier.endswith(b"\n") and b"\n" not in earlier[len(content) - 1 : len(content) + 1]
     # A bundle of certificates may lose its last one, but the record of a member does not.
     has_lost_pem = _check_for(path) in (_check_member, _check_agent) and _BEGIN in earlier[len(content) :]
-    return ends_within_line or has_lost_pem
+    return ends_within_line or has_lost_pem or (_KEY_LABEL in earlier and _KEY_LABEL not in content)
 
 
 def partner_of(path: str) -> str:
@@ -89,7 +90,7 @@ def misfits(contents: Mapping[str, bytes]) -> dict[str, Flaw]:
 
 
 def _check_for(path: str) -> _Check | None:
-    return next((check for pattern, check in _CHECKS if PurePath(path).match(pattern)), None)
+    return next((check for pattern, check in _CHECKS if PurePath("/", path).match(pattern)), None)
 
 
 def _check_certificate(content: bytes) -> Flaw | None:
@@ -102,6 +103,13 @@ def _check_key(content: bytes) -> Flaw | None:
 
 def _check_any_pem(content: bytes) -> Flaw | None:
     return _check_encoded(content, b"", lambda _: True, "PEM")
+
+
+def _check_server_pem(content: bytes) -> Flaw | None:
+    """Check a file that has both a certificate and its key."""
+    if flaw := _check_certificate(content) or _check_key(content):
+        return flaw
+    return None if _fits(content, content) else Flaw("has a key that does not belong to its certificate")
 
 
 def _check_encoded(content: bytes, label: bytes, is_right: Callable[[bytes], bool], kind: str) -> Flaw | None:
@@ -249,13 +257,14 @@ def _check_kubeconfig(content: bytes) -> Flaw | None:
     return _check_records(content, "clusters", "users")
 
 
-# The first pattern that matches the end of a path counts.
+# The first pattern that matches the end of a path counts. One that begins with a slash must match all of it.
 _CHECKS: tuple[tuple[str, _Check], ...] = (
     ("*.crt", _check_certificate),
     ("*.cert", _check_certificate),
     ("*.ca", _check_certificate),
     ("*.key", _check_key),
     ("system-identity", _check_key),
+    ("/server.pem", _check_server_pem),
     ("*.pem", _check_any_pem),
     ("*.crl", _check_any_pem),
     ("local.db", _check_database),

@@ -26,6 +26,8 @@ COPIED = "dqshell-copied"
 # A data directory without a term has no node's data: its disk may have been mounted since the copy.
 _COPY_DATA = (
     "new=$1 data=$2 old=$3; shift 3",
+    'if ! ls "$new"/metadata? >/dev/null',
+    'then echo "Nothing was changed, because no data of a node was found in $new." >&2; exit 1; fi',
     f'if [ -e "$new/{COPIED}" ] && ls "$data"/metadata? >/dev/null 2>&1',
     f'then echo "This is already done; to repeat it, delete $new/{COPIED}"; exit; fi',
     f'rm -f "$new/{COPIED}"',

@@ -11,7 +11,6 @@ import os
 import zlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
 from io import BytesIO
 from time import time
 from typing import BinaryIO, cast
@@ -64,22 +63,28 @@ class SavedMember:
     def contents(self) -> dict[str, bytes]:
         return {path: file.content for path, file in self.files.items()}
 
-    def unusable(self) -> dict[str, Flaw]:
-        """The flaws of those saved files that the member depends on. Raises OSError, MachineError.
+    def is_vital(self, path: str) -> bool:
+        return self.application.files.is_vital(path, is_clustered=bool(self.address))
 
-        These are the needed files, the pairs of a key and a certificate, and other keys. A file that is only named like
-        a key may be any secret of a program that we do not know, so it counts only if it is damaged.
+    def flaws(self) -> dict[str, Flaw]:
+        """The flaws of the saved keys, their certificates, and the vital files. Raises OSError, MachineError.
+
+        A file that is only named like a key may be any secret of a program that we do not know, so it counts only if it
+        is damaged.
         """
-        needed = self.application.files.required(is_clustered=bool(self.address))
         paths = set(self.paths)
         found = misfits(self.contents)
         for path, content in self.contents.items():
-            is_needed = partner_of(path) in paths or any(fnmatchcase(path, pattern) for pattern in needed)
-            if has_known_form(path) and (is_needed or path.endswith(".key")):
+            is_in_use = partner_of(path) in paths or self.is_vital(path)
+            if has_known_form(path) and (is_in_use or path.endswith(".key")):
                 flaw = flaw_of(path, content)
-                if flaw and (is_needed or flaw.grade < Grade.UNKNOWN):
+                if flaw and (is_in_use or flaw.grade < Grade.UNKNOWN):
                     found[path] = flaw
         return dict(sorted(found.items()))
+
+    def unusable(self) -> dict[str, Flaw]:
+        """Those flaws that keep the member from coming back. The other files may be leftovers. Raises as `flaws`."""
+        return {path: flaw for path, flaw in self.flaws().items() if self.is_vital(path)}
 
     def encode(self) -> bytes:
         import tarfile

@@ -252,3 +252,40 @@ def test_microk8s_keeps_its_folders_of_arguments_and_its_switches(tmp_path: Path
     shutil.rmtree(root / "args/certs.d")
     done = machine.archive("-q", "--with-keys")
     assert (done.code, done.stderr, nested[0] in machine.kept) == (0, "", False)
+
+
+def test_what_microk8s_and_its_users_do_every_day_fails_no_run(tmp_path: Path) -> None:
+    machine, root = sound_member(tmp_path, "microk8s")
+    emptied = ["credentials/cluster-tokens.txt", "var/lock/no-cert-reissue", "args/a/log"]
+    for path in *emptied, "args/a/grows":
+        write(root, path, "something\n")
+    write_pair(root, "args/certs.d/host/client")
+    assert machine.archive("--with-keys").code == 0
+    for path in emptied:
+        write(root, path, "")
+    os.truncate(root / "args/a/grows", 1 << 25)
+    (root / "args/certs.d/host/client.crt").rename(root / "args/certs.d/host/client.cert")
+    (root / "args/var").symlink_to("../var")
+    done = machine.archive("-q", "--with-keys")
+    assert (done.code, done.stderr, [machine.kept[path] for path in emptied]) == (0, "", [b""] * 3)
+    assert not [path for path in machine.kept if "grows" in path or "metadata" in path]
+
+
+def test_leftover_keys_are_named_but_fail_no_run(tmp_path: Path) -> None:
+    shop, root = sound_member(tmp_path, "shop")
+    write(root, "license.key", "")
+    write(root, "old.crt", pem_pair("first")[0])
+    write(root, "old.key", pem_pair("renewed")[1])
+    for done in shop.archive("--with-keys"), shop.verify():
+        assert (done.code, done.stderr) == (0, Facts("license.key", "old.key", "only if the member uses it"))
+    assert shop.verify().stdout == Facts("can be brought back")
+    assert shop.archive("-q", "--with-keys").stderr == shop.verify("-q").stderr == ""
+
+
+@pytest.mark.parametrize("key", ["", "renewed"])
+def test_jujus_server_pem_stays_unless_the_new_one_has_its_key(tmp_path: Path, key: str) -> None:
+    juju, root = saved_member(tmp_path, "juju")
+    before = juju.kept
+    write(root, "server.pem", pem_pair("first")[0] + (key and pem_pair(key)[1]))
+    done = juju.archive("-q", "--with-keys")
+    assert (done.code, done.stderr, juju.kept) == (1, Facts("server.pem"), before)

@@ -57,6 +57,8 @@ def sound_content(path: str) -> str:
         return {".crt": certificate, ".pem": certificate + key}.get(Path(path).suffix, key)
     if path.endswith((".yaml", ".conf")):
         return f"name: m1\naddress: {ONE}\n"
+    if path.endswith(".config"):
+        return "clusters: [one]\nusers: [admin]\n"
     return "--some=setting\n"
 
 

@@ -53,6 +53,14 @@ def test_a_rebuilt_cluster_lets_its_members_in(scene, name):
         assert scene.rows("SELECT count(*) FROM certificates") == [(8,)]
 
 
+def test_fingerprints_of_other_things_are_not_taken_for_those_of_members(scene):
+    release = RELEASES["LXD 5.0"]
+    tables = f"CREATE TABLE images ({ID}, fingerprint, filename); CREATE TABLE keys ({ID}, fingerprint);"
+    rows = "INSERT INTO images VALUES (1, 'of an image', '2'); INSERT INTO keys VALUES (1, 'of a key');"
+    scene.has(cluster(scene, release, "new", "123") + tables + rows)
+    assert "certificates" in scene.restore(cluster(scene, release, "old", "123") + tables)
+
+
 @pytest.mark.parametrize("name", RELEASES)
 def test_the_same_cluster_gets_exactly_the_file(scene, name):
     sql = cluster(scene, RELEASES[name], "old")

@@ -161,6 +161,15 @@ def test_finished_steps_change_nothing_if_they_are_typed_again(lxd: Machine) -> 
     assert (contents(lxd.home), replaced(lxd)) == before
 
 
+def test_the_copy_changes_nothing_if_the_recovered_directory_has_gone(lxd: Machine) -> None:
+    done = lxd.recover()
+    follow(done)
+    shutil.rmtree(lxd.to)
+    before = contents(lxd.home)
+    assert type_in(commands(done.stdout)[1]) == [1]
+    assert contents(lxd.home) == before
+
+
 @pytest.mark.parametrize("program", ["mv", "cp", "tar", "sync", "touch", "rm"])
 @pytest.mark.parametrize("call", [1, 2])
 def test_an_interrupted_step_is_typed_again(lxd: Machine, tmp_path: Path, program: str, call: int) -> None:
@@ -207,7 +216,7 @@ def test_the_journal_of_a_replaced_database_goes_with_it(lxd: Machine) -> None:
 
 
 def test_files_in_nested_folders_are_put_back(lxd: Machine) -> None:
-    names = ["args/certs.d/localhost:32000/hosts.toml", "args/ö x/\\n", "-C"]
+    names = ["args/certs.d/registry.invalid/hosts.toml", "args/ö x/\\n", "-C"]
     write(lxd.home, names[0], "installed")
     files = {name: SavedFile(b"former", owner=f"{os.getuid()}:{os.getgid()}") for name in names}
     (lxd.to / MEMBER).write_bytes(SavedMember("lxd", ONE, str(lxd.home), files["-C"].owner, files, []).encode())

@@ -367,10 +367,12 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
 
 
 def _verify_contents(console: Console, saved: SavedMember, problems: Problems) -> None:
-    """Report the saved files that are unusable. One in a form that we do not know is no damage."""
-    for name, flaw in saved.unusable().items():
+    """Report the flaws of the saved files. One in a form that we do not know is no damage."""
+    for name, flaw in saved.flaws().items():
         problem = f"the saved {name} {flaw.text}"
-        if flaw.grade < Grade.UNKNOWN:
+        if not saved.is_vital(name):
+            console.reminder(f"{problem}. That matters only if the member uses it")
+        elif flaw.grade < Grade.UNKNOWN:
             problems.texts.append(problem)
         else:
             console.warning(problem)
