@@ -56,7 +56,7 @@ MAY_IMPORT = {
         "system",
     },
     "output": {"render", "cluster", "driver", "config", "system"},
-    "render": set[str](),
+    "render": {"system"},
     "sandbox": {"cluster", "driver", "config", "system"},
     "backups": {"recovery", "cluster", "applications", "driver", "wire", "data_directory", "system"},
     "recovery": {"cluster", "applications", "driver", "wire", "data_directory", "system"},

@@ -17,6 +17,8 @@ FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "survives", "exit_cod
 FACTS_OF_ERRORS |= {"may_still_arrive", "may_still_run", "asks_for_rollback"}
 SEARCHES = {"startswith", "endswith", "partition", "split", "removeprefix", "replace", "lower"}
 MATCHES = {"find", "index", "count", "search", "match", "fullmatch", "findall"}
+CLOCK_FUNCTIONS = {"monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns", "sleep"}
+OUR_CLOCK = {"monotonic", "sleep", "sleep_uninterrupted", "wait"}
 
 
 def nests_conditional_expressions(node):
@@ -80,6 +82,19 @@ def decides_by_advice(node):
     return False
 
 
+def takes_its_own_clock(node):
+    """Tests simulate time by replacing the functions in system/clock.py, so every call must look them up there."""
+    match node:
+        case ast.ImportFrom(module="time"):
+            return any(name.name in CLOCK_FUNCTIONS for name in node.names)
+        case ast.ImportFrom(module=str(module)):
+            is_beside_it = node.level == 1 and module == "clock" and any(one.name in OUR_CLOCK for one in node.names)
+            return is_beside_it or module.endswith("system.clock")
+        case ast.Attribute(value=ast.Name("time")):
+            return node.attr in CLOCK_FUNCTIONS
+    return False
+
+
 def decisions(node):
     count = 0
     for inner in ast.walk(node):
@@ -103,7 +118,16 @@ RULES = [
     searches_a_message,
     decides_by_advice,
     decides_too_much,
+    takes_its_own_clock,
 ]
+EXEMPT = {
+    edits_an_error: {"errors/base.py"},  # it makes the copies
+    takes_its_own_clock: {
+        "system/clock.py",
+        "system/interrupts.py",  # the clock waits with it
+        "sandbox/processes.py",  # it also runs alone, with only the standard library
+    },
+}
 
 
 @cache
@@ -113,8 +137,8 @@ def nodes(path):
 
 def violations(rule):
     for path in sorted(PACKAGE.rglob("*.py")):
-        if rule is edits_an_error and path == PACKAGE / "errors" / "base.py":
-            continue  # it makes the copies
+        if path.relative_to(PACKAGE).as_posix() in EXEMPT.get(rule, ()):
+            continue
         yield from (f"{path}:{node.lineno}" for node in nodes(path) if rule(node))
 
 
@@ -137,6 +161,10 @@ def test_the_source_keeps_the_rule(rule):
         (decides_by_advice, "cause.advice.startswith('Run')", "cause.advice.strip()"),
         (decides_by_advice, "STEP.search(error.advice)", "lines.append(error.advice)"),
         (decides_too_much, f"def f(): return {' or '.join('a' * 22)}", "def f(): return a or b"),
+        (takes_its_own_clock, "from time import monotonic as now", "from time import strftime"),
+        (takes_its_own_clock, "time.sleep(1)", "clock.sleep(1)"),
+        (takes_its_own_clock, "from ..system.clock import sleep", "from ..system import clock"),
+        (takes_its_own_clock, "from .clock import monotonic", "from .clock import RevisionClock"),
     ],
 )
 def test_a_rule_notices_what_it_forbids(rule, wrong, right):

@@ -49,9 +49,9 @@ from ..errors import (
     ProgrammingError,
     ReadCutOff,
 )
+from ..system import clock
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.deadline import Deadline
-from ..system.interrupts import sleep
 from ..system.log import Logger
 from ..system.progress import PREPARING, ReportProgress, Throttle
 from ..system.shell_command import shell_command
@@ -176,7 +176,7 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
         if connection.closed or deadline.has_passed:
             raise _not_leading(connection, doubt)
         progress(f"waiting for a majority to confirm the leader: {doubt}")
-        sleep(_PAUSE)
+        clock.sleep(_PAUSE)
 
 
 def _why_not_leader(connection: Connection, cluster: Target) -> str:

@@ -14,8 +14,8 @@ from __future__ import annotations
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
 from ..driver.quirks.shrinking import CHECKPOINT, Shape, how_to_rule_out_lag
 from ..errors import Abandoned, DatabaseError, Interrupted
+from ..system import clock
 from ..system.deadline import Deadline
-from ..system.interrupts import sleep
 
 ELECTION_TIMEOUT = 7.0  # seconds; dqlite's default is between 3 and 6, and is checked twice a second
 
@@ -70,7 +70,7 @@ class Followers:
                 if deadline.has_passed:
                     return True
                 self._listener.waiting(f"giving {follower.address} {deadline.left:.0f} s to catch up")
-                sleep(_POLL)
+                clock.sleep(_POLL)
             return False
         finally:
             self._listener.waiting("")

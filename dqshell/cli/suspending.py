@@ -17,12 +17,11 @@ import os
 import signal
 from collections.abc import Callable
 from contextlib import ExitStack
-from time import monotonic
 
 from ..driver.node.cut_results import is_discarding
 from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors import Cancelled, reason_of
-from ..system import interrupts
+from ..system import clock, interrupts
 
 _QUIET = 0.5  # seconds of delay that need no message
 _HARM = "a query that stays open can crash the node"
@@ -43,7 +42,7 @@ class Suspending:
 
     def _on_stop(self, *_: object) -> None:
         if not self._asked:
-            self._asked, self._is_explained = monotonic(), False
+            self._asked, self._is_explained = clock.monotonic(), False
             self._suspend()
 
     def _on_continue(self, *_: object) -> None:
@@ -78,7 +77,7 @@ class Suspending:
         try:
             for keeper in keepers:
                 while self._asked and not keeper.store_result():
-                    if monotonic() - self._asked > _QUIET:
+                    if clock.monotonic() - self._asked > _QUIET:
                         self._explain_delay()
                 if self._asked and keeper.release_snapshot("dqshell was suspended"):
                     self._notice(

@@ -25,9 +25,9 @@ from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, Pro
 from ..history.btree import free_pages
 from ..history.changes import RowChanges
 from ..history.moment import Pages
+from ..system import clock
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.deadline import Deadline
-from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
 from .evidence import HOLE, Evidence, Mark, Verdict
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
@@ -145,7 +145,7 @@ class Comparison:
             except DatabaseError as error:  # of the leader, which may have lost the leadership
                 if deadline.has_passed or not may_ask_another(error):
                     raise
-            sleep(_PAUSE)
+            clock.sleep(_PAUSE)
 
     def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, deadline: Deadline) -> bool:
         """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
@@ -175,7 +175,7 @@ class Comparison:
     def _look(self, address: str, node: _NodeCopy, leader: _NodeCopy, evidence: Evidence, pause: float) -> None:
         """Copy the node several times, and with the last of these the leader. Stop as soon as it is the same."""
         for number in range(1, _COPIES_PER_LOOK + 1):
-            sleep(pause)
+            clock.sleep(pause)
             also_leader = leader if number == _COPIES_PER_LOOK else None
             has_leader = self._copy_node(address, node, also_leader)
             evidence.add_copy(node.hashes, has_leader)

@@ -10,8 +10,8 @@ from itertools import groupby, islice
 from operator import attrgetter
 from time import time
 
+from ..system import clock
 from ..system.deadline import Deadline
-from ..system.interrupts import sleep
 from .changes import writer
 from .clock import nearest_tick
 from .compaction import Compaction, compaction_of
@@ -106,7 +106,7 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
         usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
         usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
     if usage.rate is None and is_running:  # no lease tells it, so count the writes ourselves
-        sleep(watched.left)
+        clock.sleep(watched.left)
         usage.rate = (kine.revision() - usage.compaction.revision) / watched.elapsed
     progress("")
     return usage

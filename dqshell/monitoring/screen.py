@@ -11,8 +11,8 @@ from select import POLLIN
 from time import time
 
 from ..output.console import Console
+from ..system import clock
 from ..system.deadline import Deadline
-from ..system.interrupts import wait
 
 _BARS = "▁▂▃▄▅▆▇█"
 _GAP = "×"
@@ -74,7 +74,7 @@ class Screen:
             if self._is_left:
                 return True
             pause = min(end.left, _MOMENT)
-            if wait(self._input, POLLIN, pause) and self._input is not None:
+            if clock.wait(self._input, POLLIN, pause) and self._input is not None:
                 keys = os.read(self._input, 1024)
                 if b"q" in keys.lower():
                     return True

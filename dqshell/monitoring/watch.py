@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
 from copy import copy
 from math import inf
-from time import gmtime, localtime, monotonic, strftime, time
+from time import gmtime, localtime, strftime, time
 from typing import TypeVar
 
 from ..cluster.status.events import ClusterEvent, Watch
@@ -19,8 +19,8 @@ from ..cluster.status.target import Target
 from ..driver import Listener
 from ..driver.routing.cluster_identity import another_cluster, same_cluster
 from ..output.console import Console, safe
+from ..system import clock
 from ..system.deadline import Deadline
-from ..system.interrupts import wait
 from .context import Context
 from .examination import Examination, Gathered, gather
 from .on_event import OnEvent
@@ -70,7 +70,7 @@ def watch(context: Context, interval: float, command: str | None, cluster: str) 
         if is_screen:
             screen = stack.enter_context(Screen(console, picture.lines))
         while True:
-            begun = monotonic()
+            begun = clock.monotonic()
             next_look = Deadline(interval)
             view = watcher.glance(max(interval, 1.0))
             if on_event is not None:
@@ -84,7 +84,7 @@ def watch(context: Context, interval: float, command: str | None, cluster: str) 
             else:
                 _show_as_lines(console, events)
                 # Whether the reader of our output has left, which a quiet cluster would never show.
-                is_over = wait(environment.stdout.fileno(), 0, next_look.left)
+                is_over = clock.wait(environment.stdout.fileno(), 0, next_look.left)
             if is_over:
                 return
 
@@ -177,13 +177,13 @@ class ClusterScreen:
         # A node that is silent or gone gets a gap, so that all graphs end at the same look.
         for address, history in self._latencies.items():
             history.append(latencies.get(address))
-        clock = strftime("%H:%M:%S", localtime(now))
-        self._log.extendleft(f"{clock}  {event}" for event in events)
+        time_of_day = strftime("%H:%M:%S", localtime(now))
+        self._log.extendleft(f"{time_of_day}  {event}" for event in events)
 
     def lines(self, width: int, height: int, now: float) -> list[str]:
         """The screen as lines, within these limits."""
-        clock = strftime("%H:%M:%S", localtime(now))
-        rows = [(f"{self._title}   {clock}   q quits", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
+        time_of_day = strftime("%H:%M:%S", localtime(now))
+        rows = [(f"{self._title}   {time_of_day}   q quits", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
         rows += [*self._table(width), ("", _PLAIN), *((event, _PLAIN) for event in self._log)]
         return [self._fit_line(text, colour, width) for text, colour in rows[:height]]
 

@@ -8,7 +8,7 @@ from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from threading import current_thread, main_thread
-from time import monotonic, strftime
+from time import strftime
 from typing import TYPE_CHECKING, NamedTuple
 
 from ..config.settings import Preferences
@@ -17,6 +17,7 @@ from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
 from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize
+from ..system import clock
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
@@ -228,7 +229,7 @@ class Console(Listener):
 
     def shown(self) -> None:
         """Some rows were written. Do not buffer them for long while more arrive."""
-        if monotonic() - self._flushed_at > _HELD_BACK:
+        if clock.monotonic() - self._flushed_at > _HELD_BACK:
             self.pass_on()
 
     def pausing(self) -> None:
@@ -242,7 +243,7 @@ class Console(Listener):
     def pass_on(self) -> None:
         """Flush, but do not wait for a slow reader if that endangers a node."""
         self.environment.stdout.flush()
-        self._flushed_at = monotonic()
+        self._flushed_at = clock.monotonic()
 
     def flush(self) -> None:
         """Flush everything, because something else follows."""
@@ -481,7 +482,7 @@ class Console(Listener):
         """
         keyboard = self.environment.keyboard
         self.say("", end="")  # a pager has the terminal until the user leaves it
-        asked = monotonic()
+        asked = clock.monotonic()
         line = None
         try:
             if (answer := keyboard.take_answer(answers)) is not None:
@@ -491,7 +492,7 @@ class Console(Listener):
             self.say(question + begun, end="")
             line = keyboard.read_answer()
         finally:
-            self._time_in_questions += monotonic() - asked
+            self._time_in_questions += clock.monotonic() - asked
             if line is None:  # only Enter moves the cursor below the question
                 self.say("")
         if line is None:
@@ -514,7 +515,7 @@ class Console(Listener):
 
     def clock(self) -> float:
         """The time in seconds, without time spent waiting for the user's answers."""
-        return monotonic() - self._time_in_questions
+        return clock.monotonic() - self._time_in_questions
 
     def creates(self, database: str, allowed: bool) -> None:
         """On a terminal, ask before a database is created. Otherwise only report it. Raises Refused."""

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
-from time import monotonic, time
+from time import time
 
 from ..driver import Value
 from ..driver.sessions.transaction import Transaction
 from ..errors import Error, Outcome
 from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
+from ..system import clock
 
 KEPT = 50
 _LATER = 0.1  # seconds after its first rows from which a result counts as slow
@@ -22,7 +23,7 @@ _LATER = 0.1  # seconds after its first rows from which a result counts as slow
 class RecentStatement:
     """A statement that the user gave, with its outcome, its time, and the size of its result."""
 
-    def __init__(self, statement: Statement, clock: Callable[[], float] = monotonic) -> None:
+    def __init__(self, statement: Statement, read_time: Callable[[], float] | None = None) -> None:
         self.statement = statement
         self.sql = statement.sql
         self.values: Sequence[Value] | None = None  # those that were given with it, rather than by .parameter
@@ -35,12 +36,12 @@ class RecentStatement:
         self.error = ""
         self.was_run = True  # False if it was stopped before, or a command has stood in for it
         self.went_on = False  # whether the rest of the result took much longer than the first rows
-        self._clock = clock
-        self._begun = clock()
+        self._read_time = read_time or clock.monotonic
+        self._begun = self._read_time()
 
     def lasted(self) -> float:
         """The seconds since it began."""
-        return self._clock() - self._begun
+        return self._read_time() - self._begun
 
     def answered(self, node: str | None) -> None:
         self.seconds = self.lasted()

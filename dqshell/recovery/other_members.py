@@ -16,7 +16,6 @@ from __future__ import annotations
 import errno
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from time import monotonic
 
 from ..cluster.status.node import Node
 from ..cluster.status.probe import ask_nodes
@@ -27,6 +26,7 @@ from ..driver.routing.absent import answer_in
 from ..driver.transport import Tls, dialer
 from ..driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
 from ..errors import ConfigurationError, Error
+from ..system import clock
 from ..wire.framing import PeerSpeaksTls
 from ..wording import listed, plural
 
@@ -135,7 +135,7 @@ def _speaks_tls(address: str) -> bool:
     """Without its certificates, a node only closes the connection, as a proxy does whose node is gone. But it shakes
     hands. Nothing is sent after that, so any certificate will do."""
     try:
-        dialer("tls", Tls(insecure=True))(address, monotonic() + _HANDSHAKE_SECONDS).close()
+        dialer("tls", Tls(insecure=True))(address, clock.monotonic() + _HANDSHAKE_SECONDS).close()
     except Error as error:
         answer = answer_in(error)
         return answer is not None and not isinstance(answer, OtherProgram)

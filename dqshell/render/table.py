@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import marshal
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from io import BytesIO
-from time import monotonic
 from typing import IO
 
 from ..sqltext.quoting import text_literal
+from ..system import clock
 from .cell_lines import lines
 from .renderer import Page, Renderer, Write
 from .settings import Settings
@@ -43,9 +43,8 @@ class ColumnRenderer(Renderer):
     _blob_shown: int | None = None
     _start, _separator, _end = "", "  ", "\n"
 
-    def __init__(self, settings: Settings, write: Write, clock: Callable[[], float] = monotonic) -> None:
+    def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
-        self._clock = clock
         self._width = settings.cell_width
         self._since: float | None = None  # time of the sample's first row
         self._sample: IO[bytes] = BytesIO()
@@ -62,11 +61,11 @@ class ColumnRenderer(Renderer):
         rows: Sequence[Row] = list(zip(*self._cells(self._safe(page)), strict=True))
         if rows and self._is_sampling:
             if self._since is None:
-                self._since = self._clock()
+                self._since = clock.monotonic()
             self._add_to_sample(rows)
         elif rows:
             self._stream(rows)
-        if self._is_sampling and self._since is not None and self._has_sampled_enough(self._clock() - self._since):
+        if self._is_sampling and self._since is not None and self._has_sampled_enough(clock.monotonic() - self._since):
             self._release()
 
     def finish(self) -> None:

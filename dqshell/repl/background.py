@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from threading import Lock
-from time import monotonic
 
 from ..cluster.status import probe
 from ..cluster.status.node import View
@@ -18,6 +17,7 @@ from ..driver.routing.stale_reads import VOTER_TIMEOUT
 from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
 from ..sql.executor import outdated
+from ..system import clock
 from ..system.deadline import Deadline
 from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ignore
@@ -69,7 +69,7 @@ class Background:
     def _watch(self) -> None:
         """Look at the cluster again and again, until `stop`. Runs in its own thread."""
         while not self._is_ended:
-            begun = monotonic()
+            begun = clock.monotonic()
             session = self.interpreter.session
             usual = session.network
             network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
@@ -141,7 +141,7 @@ class SessionKeeper:
             yield
         finally:
             self._given_up_on = None  # the user may have removed the cause
-            self._last_use = monotonic()
+            self._last_use = clock.monotonic()
             self._lock.release()
 
     def leave(self) -> None:
@@ -179,7 +179,7 @@ class SessionKeeper:
             session = self._session()
             if session.node is not None:
                 self._is_outage_told = False
-                if monotonic() - self._last_use < _IDLE:
+                if clock.monotonic() - self._last_use < _IDLE:
                     return
             elif session.found_no_leader:  # a statement has failed with that error
                 self._is_outage_told = True

@@ -6,7 +6,6 @@ import asyncio
 import os
 import signal
 from collections.abc import Callable, Mapping
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
@@ -21,6 +20,7 @@ from prompt_toolkit.output.defaults import create_output
 from ..cluster.status.naming import SELF
 from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
+from ..system import clock
 from ..system.interrupts import forget, listen, raise_if_interrupted
 from ..system.keyboard import CTRL_C, Keyboard
 from .appearance import forgotten, text_of, toolbar
@@ -254,7 +254,7 @@ class Editor:
         self._session.bottom_toolbar = shown if has_toolbar else None
 
     def _toolbar(self) -> StyleAndTextTuples:
-        reminder = forgotten(self._interpreter.session.transaction, monotonic())
+        reminder = forgotten(self._interpreter.session.transaction, clock.monotonic())
         return toolbar(self._console.view, self._columns, self._console.waits, reminder)
 
     # Completion.

@@ -7,10 +7,10 @@ import signal
 import termios
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from time import sleep
 from types import FrameType
 
 from ..driver.sessions.background import finish_all
+from ..system import clock
 from ..system.interrupts import ONCE
 
 # Disable marks around pasted text, wrap lines, and show the cursor.
@@ -45,7 +45,7 @@ def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[N
             end(number)
         received.append(number)
         signal.signal(number, signal.SIG_IGN)
-        sleep(ONCE)  # a terminal that is closed sends its signal twice
+        clock.sleep_uninterrupted(ONCE)  # a terminal that is closed sends its signal twice
         signal.signal(number, on_signal)
         if not stop_work():
             finish_all()  # the background may be reading the schema

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from ..errors import Cancelled
 from ..output.console import SeenEnough
 from ..output.output_file import start_command
 from ..render.values import cell_width
-from ..system import directories
+from ..system import clock, directories
 from ..system.environment import Environment, Writer
 from ..system.interrupts import wait_for_end
 
@@ -73,7 +72,7 @@ class Pager:
     def _hold(self, text: str) -> None:
         """Keep a text back, and start the pager when the screen would be full."""
         if not self._held:
-            self._begun = monotonic()
+            self._begun = clock.monotonic()
         self._held.append(text)
         width, height = self._environment.size
         # The further lines of the screen that long lines take.
@@ -85,7 +84,7 @@ class Pager:
 
     def flush(self) -> None:
         """Show what there is, because more output may take a while."""
-        if self._held and not self._has_seen_enough and monotonic() - self._begun > self._MOMENT:
+        if self._held and not self._has_seen_enough and clock.monotonic() - self._begun > self._MOMENT:
             self._start()
 
     def _start(self) -> None:

@@ -26,8 +26,8 @@ from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandb
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
+from ..system import clock
 from ..system.directories import how_to_mend
-from ..system.interrupts import sleep
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
 from .starting import log_of, start_nodes, wait_for_port, wait_until
@@ -311,7 +311,7 @@ class Sandbox(SandboxRecord):
     def _end(self, number: int, *signals: signal.Signals) -> None:
         """Send these signals to a node, and wait for its end. Raises SandboxError."""
         node, pid = self._running_node(number)
-        if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT, sleep=sleep):
+        if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT, sleep=clock.sleep):
             raise SandboxError(
                 f"node {number} did not end within {STOP_LIMIT:g} s",
                 advice=f"`kill {number}` does not wait.",

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from time import monotonic
 
 from ..driver import Session
 from ..driver.bulk.joining import can_join, schema_of
@@ -25,6 +24,7 @@ from ..sqltext.quoting import fold
 from ..sqltext.splitter import SplitStatement
 from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
+from ..system import clock
 from .script import Item
 
 Run = Callable[[Statement, OneRequest], object]
@@ -191,7 +191,7 @@ class Batches:
 
     def run(self, batch: CombinedStatements, run: Run, transaction: Transaction) -> None:
         """Run the batch, or arrange that its statements run one by one. Raises Error if the transaction has ended."""
-        begun = monotonic()
+        begun = clock.monotonic()
         try:
             run(Statement(batch.text), OneRequest(batch.texts))
         except TransactionLost:  # it says what became of the transaction
@@ -205,7 +205,7 @@ class Batches:
                 self._counters.batch_failed(error)
             return
         batch.done = len(batch.statements)
-        self._adjust_sizes(batch, monotonic() - begun)
+        self._adjust_sizes(batch, clock.monotonic() - begun)
 
     def _adjust_sizes(self, batch: CombinedStatements, seconds: float) -> None:
         """Halve the next batches after a slow one, and double them after a quick one."""

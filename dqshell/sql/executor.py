@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from time import monotonic
 from typing import TYPE_CHECKING, Protocol
 
 from ..driver import Result, Session, Value
@@ -15,6 +14,7 @@ from ..output.report import Place
 from ..render.renderer import Page, Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement
+from ..system import clock
 from ..system.environment import OutputFailed
 from ..system.interrupts import note
 from .pipeline import Pipeline
@@ -315,9 +315,9 @@ class Executor:
         if not (session.transaction.is_open or session.temporary.are_there):
             return
         price = "the transaction" if session.transaction.is_open else "temporary objects"
-        begun, shown = monotonic(), 0
+        begun, shown = clock.monotonic(), 0
         for _ in result.pages:
-            seconds = monotonic() - begun
+            seconds = clock.monotonic() - begun
             if self._in_script and seconds > session.limits.discard:
                 self._console.caveat(f"the result did not end within {session.limits.discard:g} s; giving up {price}")
                 return

@@ -6,7 +6,6 @@ from collections import deque
 from collections.abc import Sequence
 from itertools import chain, groupby, islice
 from operator import itemgetter
-from time import sleep
 
 from ..driver import Session
 from ..errors import Error
@@ -14,6 +13,7 @@ from ..output.recent import KEPT, Recent, RecentStatement
 from ..render.renderer import Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement
+from ..system import clock
 from .script import DotCommand, Item
 
 # Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
@@ -100,7 +100,7 @@ class Pipeline:
         waiting = len(self._sent)
         if waiting > _MANY and (not self._has_paused or shown >= waiting * _WORTHWHILE):
             self._has_paused = True
-            sleep(waiting * _PAUSE_PER_QUERY)
+            clock.sleep_uninterrupted(waiting * _PAUSE_PER_QUERY)
 
 
 def _is_plain_query(statement: Statement) -> bool:

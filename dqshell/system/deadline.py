@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from time import monotonic
-
-from .interrupts import sleep
+from . import clock
 
 
 class Deadline:
@@ -12,12 +10,12 @@ class Deadline:
 
     def __init__(self, seconds: float) -> None:
         self.seconds = seconds
-        self._begun = monotonic()
+        self._begun = clock.monotonic()
 
     @property
     def elapsed(self) -> float:
         """The seconds since it was set."""
-        return monotonic() - self._begun
+        return clock.monotonic() - self._begun
 
     @property
     def left(self) -> float:
@@ -35,5 +33,5 @@ class Deadline:
         """
         if self.has_passed:
             return False
-        sleep(min(seconds, self.left))
+        clock.sleep(min(seconds, self.left))
         return True

@@ -11,8 +11,9 @@ from select import POLLIN, POLLOUT, poll
 from typing import Any, BinaryIO, TextIO
 
 from ..errors import Error, Interrupted
+from . import clock
 from .backlog import Backlog
-from .interrupts import sleep, wait
+from .interrupts import wait
 from .keyboard import Keyboard
 
 _AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
@@ -192,7 +193,7 @@ def _open_to_write(path: str, flags: int) -> int:
         except OSError as error:
             if error.errno != errno.ENXIO or not stat.S_ISFIFO(os.stat(path).st_mode):
                 raise
-        sleep(0.02)
+        clock.sleep(0.02)
 
 
 class _Input(Reader):

@@ -35,8 +35,7 @@ import select
 import signal
 from collections.abc import Callable
 from threading import Thread, get_ident
-from time import monotonic
-from time import sleep as _sleep
+from time import monotonic, sleep
 from types import FrameType
 from typing import TYPE_CHECKING
 
@@ -154,18 +153,13 @@ def _poll_for(file: int | None, events: int, with_signals: bool) -> select.poll:
     return poll
 
 
-def sleep(seconds: float) -> None:
-    """Let time pass. Raises Cancelled when an interrupt arrives."""
-    wait(None, 0, seconds)
-
-
 def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
     """Wait for a child process to end, and return its exit code. Raises Cancelled, unless the process has the terminal:
     then Ctrl-C is meant for it."""
     pause = 0.001
     while (code := process.poll()) is None:
         try:
-            sleep(pause)
+            wait(None, 0, pause)
         except Cancelled:
             if not has_terminal:
                 raise
@@ -175,6 +169,6 @@ def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
 
 def _end_if_ignored(noted: float) -> None:
     """End the program if the interrupt that was noted at this time is still not handled after LATE seconds."""
-    _sleep(max(noted + LATE - monotonic(), 0.0))
+    sleep(max(noted + LATE - monotonic(), 0.0))
     if _signals.noted == noted:
         os._exit(_signals.end())

@@ -1,7 +1,8 @@
 """Describe long work: how it reports its progress, and how long a node may take for a whole database."""
 
 from collections.abc import Callable
-from time import monotonic
+
+from . import clock
 
 # Called repeatedly with a description of the progress. The next output replaces it.
 ReportProgress = Callable[[str], object]
@@ -20,12 +21,12 @@ class Throttle:
 
     def __init__(self, first: float = 0.0) -> None:
         self.elapsed = 0.0  # seconds of work, as of the last call of `is_due`
-        self._begun = monotonic()
+        self._begun = clock.monotonic()
         self._due = first
 
     def is_due(self) -> bool:
         """Whether to report now. If so, that counts as done."""
-        self.elapsed = monotonic() - self._begun
+        self.elapsed = clock.monotonic() - self._begun
         if self.elapsed < self._due:
             return False
         self._due = self.elapsed + _INTERVAL

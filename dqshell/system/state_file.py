@@ -13,9 +13,8 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, TypeVar
 
 from ..errors import ConfigurationError, reason_of
-from . import directories, small_files
+from . import clock, directories, small_files
 from .atomic_file import AtomicFile, cannot, try_to_lock
-from .interrupts import sleep
 
 _T = TypeVar("_T")
 
@@ -87,7 +86,7 @@ def locked(directory: str | os.PathLike[str], wait: bool = False) -> Iterator[bo
             descriptor = os.open(copy, os.O_RDONLY | os.O_DIRECTORY)
             stack.callback(os.close, descriptor)
             while not (is_ours := try_to_lock(descriptor)) and wait:
-                sleep(_PAUSE)
+                clock.sleep(_PAUSE)
             if not is_ours:
                 break
         yield is_ours

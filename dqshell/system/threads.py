@@ -7,11 +7,10 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterator
 from select import POLLIN
 from threading import Thread
-from time import monotonic
 from typing import Any
 
 from ..errors import OperationalError
-from .interrupts import wait
+from . import clock
 
 
 def start_thread(function: Callable[..., object], arguments: tuple[Any, ...], daemon: bool = True) -> None:
@@ -61,19 +60,19 @@ class Inbox:
 
     def take(self, seconds: float = 0.0) -> Any:
         """The next item; None if none comes within `seconds`. Raises Cancelled."""
-        end = monotonic() + seconds
+        end = clock.monotonic() + seconds
         while True:
             try:
                 return self._items.popleft()
             except IndexError:
-                left = end - monotonic()
+                left = end - clock.monotonic()
             if left <= 0:
                 return None
             bell = _Bell()
             self._bells.append(bell)  # before looking at the items again, so that no `put` is missed
             try:
                 if not self._items:
-                    wait(bell.descriptor, POLLIN, left)
+                    clock.wait(bell.descriptor, POLLIN, left)
             finally:
                 self._bells.remove(bell)
 
@@ -83,8 +82,8 @@ def ask_all(question: Callable[[str], object], addresses: Collection[str], secon
     inbox = Inbox()
     for address in addresses:
         inbox.ask(question, address)
-    end = monotonic() + seconds
+    end = clock.monotonic() + seconds
     for _ in addresses:
-        if (answer := inbox.take(end - monotonic())) is None:
+        if (answer := inbox.take(end - clock.monotonic())) is None:
             return
         yield answer

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from contextlib import closing
 from io import BytesIO
 from typing import TYPE_CHECKING
@@ -267,7 +268,13 @@ def test_a_script_does_not_pause_after_each_large_result(
     row = "x" * 3000
     session.run(f"INSERT INTO t VALUES ('{row}'), ('{row}'), ('{row}')")
     pauses: list[float] = []
-    monkeypatch.setattr("dqshell.sql.pipeline.sleep", pauses.append)
+
+    def sleep(seconds: float) -> None:
+        if threading.current_thread() is threading.main_thread():  # the session's watcher sleeps, too
+            pauses.append(seconds)
+        time.sleep(seconds)
+
+    monkeypatch.setattr("dqshell.system.clock.sleep_uninterrupted", sleep)
     assert script(shell, "SELECT a FROM t;\n" * 200).splitlines() == [row] * 600
     assert 0 < len(pauses) <= len(session.sent) < 10
 

@@ -12,7 +12,6 @@ import sqlite3
 import struct
 from contextlib import closing
 from dataclasses import dataclass, replace
-from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -20,10 +19,10 @@ import pytest
 from dqshell.driver import VOTER, Limits, Listener, Network, ServerInfo, Session
 from dqshell.driver.quirks.releases import Releases
 from dqshell.errors import Cancelled, NodeUnreachable
-from dqshell.system.interrupts import raise_if_interrupted
 from dqshell.wire import messages
 from dqshell.wire.framing import HANDSHAKE, Frame, encode_frame
 from dqshell.wire.messages import Failure
+from tests.clock import Clock
 from tests.driver.kinds import kind_of, since
 from tests.wire.naive import encode_pages
 
@@ -79,34 +78,6 @@ def held_up(*events: object, pages: int = 0) -> Fault:
 
 # Python 3.10 does not tell SQLite's codes.
 _CODES = {"is locked": 5, "is full": 13, "NOT NULL": 1299, "UNIQUE": 2067, "FOREIGN KEY": 787, "CHECK": 275}
-
-# The search for the leader and the votes before a read wait for threads, so they keep the real clock.
-_TIMED = (
-    *("driver.node.cut_results", "driver.node.exchange", "driver.node.silence", "driver.routing.link"),
-    *("driver.routing.reply", "driver.sessions.outcome", "driver.sessions.state", "driver.sessions.transaction"),
-    *("driver.sessions.exactly_once.in_doubt", "driver.sessions.sending"),
-    *("cluster.leadership.leadership_round", "system.deadline"),
-    *("cluster.readiness.write_probe", "cluster.status.probe"),
-    *("driver.sessions.large_loads", "driver.sessions.retry_rule", "driver.sessions.evidence", "driver.sessions.run"),
-)
-
-
-class Clock:
-    """`pauses` has the seconds of each sleep."""
-
-    def __init__(self) -> None:
-        self.elapsed = 0.0
-        self.pauses: list[float] = []
-
-    def monotonic(self) -> float:
-        return 1024 + self.elapsed
-
-    def sleep(self, seconds: float) -> None:
-        raise_if_interrupted()
-        assert seconds >= 0
-        assert len(self.pauses) < 20_000, "it never gives up"
-        self.pauses.append(seconds)
-        self.elapsed += seconds
 
 
 class Told(Listener):
@@ -420,8 +391,8 @@ def _statements(sql: str) -> Iterator[str]:
 @pytest.fixture
 def sim(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SimulatedCluster]:
     with closing(SimulatedCluster(tmp_path)) as cluster:
-        for module in (import_module(f"dqshell.{name}") for name in _TIMED):
-            for name in {"monotonic", "sleep"} & vars(module).keys():
-                monkeypatch.setattr(module, name, getattr(cluster.clock, name))
+        cluster.clock.install(monkeypatch)
+        # The watcher looks at real intervals, so it would act by chance. The fixture `threads` has one that does not.
+        monkeypatch.setattr("dqshell.driver.sessions.background._watcher.add", lambda *_, **__: None)
         monkeypatch.setattr("dqshell.driver.routing.lost_locks._of_this_process", {})
         yield cluster

@@ -541,7 +541,7 @@ def test_a_late_answer_is_never_taken_for_the_next_one(peer: Peer) -> None:
 
 def test_an_answer_that_came_while_we_were_stopped_counts(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = itertools.count(step=2 * LIMIT)
-    monkeypatch.setattr("dqshell.driver.node.exchange.monotonic", lambda: next(clock))
+    monkeypatch.setattr("dqshell.system.clock.monotonic", lambda: next(clock))
     peer.says(LEADS)
     assert peer.connection.leader() == LEADS
     peer.says(messages.encode(LEADS)[:5])

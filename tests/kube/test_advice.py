@@ -11,12 +11,11 @@ import shlex
 
 import pytest
 
-from dqshell.commands.kube import carrying_out
 from dqshell.errors import Cancelled
 from dqshell.kube import ending_claims
 from dqshell.kube.health import health_findings
 from dqshell.kube.values import decode
-from dqshell.kube.writing import plans
+from dqshell.kube.writing import plans, second_look
 from dqshell.kube.writing.old_policies import policy_advice
 from dqshell.kube.writing.ownership import adoption
 from dqshell.kube.writing.restoration import restoration
@@ -141,10 +140,11 @@ def test_nothing_refers_to_an_owned_workload_until_the_collector_has_seen_it(col
 
 
 def test_an_interrupt_names_the_objects_that_lack_their_owners(collected, monkeypatch):
-    def interrupt(_seconds):
-        raise Cancelled
+    def interrupt(seconds):
+        if seconds == second_look.SECONDS:  # not a pause between two statements
+            raise Cancelled
 
-    monkeypatch.setattr(carrying_out, "sleep", interrupt)
+    monkeypatch.setattr("dqshell.system.clock.sleep", interrupt)
     done = collected.kube("undelete", "cat", "tom", "-n", "shop", "-y", code=130)
     assert done.stderr == Facts("shop/data-db-0", "ownerReferences")
 

@@ -11,12 +11,11 @@ from copy import deepcopy
 
 import pytest
 
-from dqshell.commands.kube import carrying_out
 from dqshell.driver import Session
 from dqshell.errors import Cancelled
 from dqshell.kube.protobuf import encode_field
 from dqshell.kube.values import decode, dig
-from dqshell.kube.writing import statements
+from dqshell.kube.writing import second_look, statements
 from dqshell.output.console import Console
 from tests.kube.conftest import Running
 from tests.kube.table import ENCRYPTED, OLD_PAIR, encode, key_of, owned_by, stamp, terminating, thing
@@ -98,7 +97,12 @@ def after_the_plan(monkeypatch):
 def while_it_waits(monkeypatch):
     def set_actions(*actions):
         waiting = list(actions)
-        monkeypatch.setattr(carrying_out, "sleep", lambda _: waiting.pop(0)() if waiting else None)
+
+        def sleep(seconds):
+            if waiting and seconds == second_look.SECONDS:  # not a pause between two statements
+                waiting.pop(0)()
+
+        monkeypatch.setattr("dqshell.system.clock.sleep", sleep)
 
     return set_actions
 

@@ -17,10 +17,11 @@ from dqshell.errors import (
     Outcome,
     interrupted_behind,
 )
-from dqshell.kube.writing import plans, statements
+from dqshell.kube.writing import plans
 from dqshell.kube.writing.declared import ObjectState
 from dqshell.kube.writing.second_look import second_look
 from dqshell.kube.writing.statements import Written, write
+from tests.clock import Clock
 from tests.facts import Facts
 from tests.kube.memory import CAT, config, keys, made_again, table_with, with_metadata
 from tests.kube.table import ENCRYPTED, encode, key_of, owned_by, terminating, thing
@@ -36,15 +37,7 @@ DISK = volume(claim())
 
 @pytest.fixture(autouse=True)
 def clock(monkeypatch):
-    """Time passes only when a test says so. The pauses are noted."""
-
-    class Clock:
-        now = 100.0
-        pauses = []  # noqa: RUF012
-
-    monkeypatch.setattr(statements, "monotonic", lambda: Clock.now)
-    monkeypatch.setattr(statements, "sleep", Clock.pauses.append)
-    return Clock
+    return Clock().install(monkeypatch)
 
 
 def done(written):
@@ -275,7 +268,7 @@ def test_the_old_value_counts_for_the_size_of_a_statement():
 )
 def test_statements_grow_while_they_are_quick_and_leave_kubernetes_as_much_time(clock, seconds, lengths):
     table = table_with()
-    table.before_statement = lambda: setattr(clock, "now", clock.now + seconds)
+    table.before_statement = lambda: setattr(clock, "elapsed", clock.elapsed + seconds)
     table.carry_out(table.plan(create=many(90)))
     assert [len(one) for one in table.statements] == lengths
     assert clock.pauses == pytest.approx([seconds] * (len(lengths) - 1))
@@ -283,7 +276,7 @@ def test_statements_grow_while_they_are_quick_and_leave_kubernetes_as_much_time(
 
 def test_a_very_slow_statement_is_the_longest_and_halves_the_next(clock):
     table, seconds = table_with(), iter([0, 0, 5, 0, 0])
-    table.before_statement = lambda: setattr(clock, "now", clock.now + next(seconds))
+    table.before_statement = lambda: setattr(clock, "elapsed", clock.elapsed + next(seconds))
     written = table.carry_out(table.plan(create=many(70)))
     assert (written.longest, clock.pauses, len(table.statements[3])) == (5, [0, 0, 1, 0], 15)
 

@@ -15,6 +15,7 @@ from dqshell.output.report import explain
 from dqshell.output.wrapping import fitted
 from dqshell.render.settings import Settings
 from dqshell.system.environment import Environment
+from tests.clock import Clock
 from tests.facts import Facts
 from tests.memory import console, said
 
@@ -142,9 +143,11 @@ def test_where_nobody_can_be_asked_yes_must_be_said_beforehand() -> None:
 
 @pytest.mark.parametrize(("seconds", "left"), [(2, "6 s"), (70, "3:30"), (1241, "1:02:03")])
 def test_progress_tells_how_long_the_rest_will_take(seconds: int, left: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.system.progress.monotonic", iter([0, seconds]).__next__)
+    clock = Clock().install(monkeypatch)
     shown = console(on_terminal=True)
-    ProgressLine(shown, "books.csv", "rows", 8_000_000).update(2_000_000, 50 * seconds)
+    line = ProgressLine(shown, "books.csv", "rows", 8_000_000)
+    clock.sleep(seconds)
+    line.update(2_000_000, 50 * seconds)
     assert said(shown.environment.stderr) == Facts("25% of 8.0 MB", "50/s", f"{left} left")
 
 

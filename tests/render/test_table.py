@@ -9,6 +9,7 @@ import pytest
 from dqshell.errors import Cancelled
 from dqshell.render.settings import Settings
 from dqshell.render.table import SAMPLE_BYTES, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
+from tests.clock import Clock
 from tests.interrupt import Interrupt
 from tests.memory import console
 
@@ -18,17 +19,21 @@ if TYPE_CHECKING:
     from dqshell.render.values import Value
 
 
+@pytest.fixture(autouse=True)
+def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
+    return Clock().install(monkeypatch)
+
+
 class Screen:
-    """A table under way, and a clock that stands still unless it is set."""
+    """A table under way."""
 
     def __init__(self, kind: type[ColumnRenderer], names: Sequence[str], **options: Any) -> None:
-        self.now = 0.0
         self.written: list[str] = []
         settings = Settings()
         settings.headers = True
         for option, value in options.items():
             setattr(settings, option, value)
-        self.renderer = kind(settings, self.written.append, clock=lambda: self.now)
+        self.renderer = kind(settings, self.written.append)
         self.renderer.columns(names)
 
     def rows(self, *rows: tuple[Value, ...]) -> str:
@@ -52,20 +57,20 @@ def test_a_short_result_waits_for_its_end_and_fits_exactly() -> None:
     )
 
 
-def test_the_first_rows_appear_after_a_second() -> None:
+def test_the_first_rows_appear_after_a_second(clock: Clock) -> None:
     screen = Screen(ColumnRenderer, ["a"])
     assert screen.rows((1,)) == ""
-    screen.now = 0.99
+    clock.elapsed = 0.99
     assert screen.rows((2,)) == ""
-    screen.now = 1.0
+    clock.elapsed = 1.0
     assert screen.rows() == "a\n-\n1\n2\n"
     assert screen.rows((3,)) == "3\n"
     assert screen.finish() == ""
 
 
-def test_waiting_for_the_first_row_does_not_count() -> None:
+def test_waiting_for_the_first_row_does_not_count(clock: Clock) -> None:
     screen = Screen(ColumnRenderer, ["a"])
-    screen.now = 60.0
+    clock.elapsed = 60.0
     assert screen.rows() == ""
     assert screen.rows((1,)) == ""
     assert screen.finish() == "a\n-\n1\n"
@@ -78,26 +83,26 @@ def test_memory_stays_flat() -> None:
     assert screen.rows(("x",)) == f"│ {'x':1024} │\n"
 
 
-def test_a_later_cell_that_is_wider_is_not_cut() -> None:
+def test_a_later_cell_that_is_wider_is_not_cut(clock: Clock) -> None:
     screen = Screen(MarkdownRenderer, ["a", "b"])
     screen.rows((1, 2))
-    screen.now = 1.0
+    clock.elapsed = 1.0
     screen.rows()
     assert screen.rows(("wider", 3)) == "| wider | 3 |\n"
 
 
-def test_a_later_row_of_several_lines_is_not_ruled_off() -> None:
+def test_a_later_row_of_several_lines_is_not_ruled_off(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["a"])
     screen.rows(("x",))
-    screen.now = 1.0
+    clock.elapsed = 1.0
     screen.rows()
     assert screen.rows(("1\n2",), ("3",)) == "| 1 |\n| 2 |\n| 3 |\n"
 
 
-def test_rules_between_rows_of_several_lines_go_on_after_the_sample() -> None:
+def test_rules_between_rows_of_several_lines_go_on_after_the_sample(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["a"])
     screen.rows(("1\n2",))
-    screen.now = 1.0
+    clock.elapsed = 1.0
     assert screen.rows().endswith("| 1 |\n| 2 |\n")
     assert screen.rows(("3",), ("4",)) == "+---+\n| 3 |\n+---+\n| 4 |\n"
     assert screen.finish() == "+---+\n"
@@ -132,16 +137,16 @@ def test_a_wide_row_after_thousands_is_whole_and_aligned(kind: type[ColumnRender
     assert "日本" * 30 in text
 
 
-def test_a_terminal_gets_a_new_table_for_wider_rows_after_the_sample() -> None:
+def test_a_terminal_gets_a_new_table_for_wider_rows_after_the_sample(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["a"], for_terminal=True)
     screen.rows((1,))
-    screen.now = 1.0
+    clock.elapsed = 1.0
     screen.rows()
     assert screen.rows((123,)) == "+---+\n\n+-----+\n|  a  |\n+-----+\n| 123 |\n"
     assert screen.rows((4,)) + screen.finish() == "| 4   |\n+-----+\n"
 
 
-def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
+def test_rows_of_plain_text_are_not_measured_one_by_one(clock: Clock) -> None:
     measured = []
 
     def width(text: str) -> int:
@@ -150,7 +155,7 @@ def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
 
     screen = Screen(TableRenderer, ["id", "x"], max_width=30, cell_width=width)
     screen.rows((1, "x"))
-    screen.now = 1.0
+    clock.elapsed = 1.0
     screen.rows()
     measured.clear()
     assert screen.rows((12000, "y"), (1, "yy")) == "| 12000 | y |\n| 1  | yy |\n"
@@ -176,11 +181,11 @@ def test_an_interrupt_ends_the_rows_that_have_waited_for_exact_widths() -> None:
         renderer.finish()
 
 
-def test_exact_widths_wait_for_the_last_row() -> None:
+def test_exact_widths_wait_for_the_last_row(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["id", "name"], exact_widths=True)
     for number in range(3):
         assert screen.rows(*[(number, "x" * number)] * 1000) == ""
-    screen.now = 60.0
+    clock.elapsed = 60.0
     assert screen.rows((1000000, "wide enough")) == ""
     lines = screen.finish().splitlines()
     assert lines[:4] == [

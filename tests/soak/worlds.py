@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from dqshell.driver.quirks.releases import Releases
     from dqshell.sandbox.local import Sandbox
+    from tests.clock import Clock
 
 _FAULTS = [
     simulated.NOT_LEADER,
@@ -38,7 +39,7 @@ _REQUESTS = ["INSERT INTO t", "COMMIT", "BEGIN", " "]  # the first one that has 
 class SimulatedWorld:
     """Its time passes only in `wait`, which also does the work of the session's background thread."""
 
-    def __init__(self, kind: Releases, clock: simulated.Clock) -> None:
+    def __init__(self, kind: Releases, clock: Clock) -> None:
         self._cluster = cluster = simulated.SimulatedCluster(Path(mkdtemp()))
         cluster.kind, cluster.clock = kind, clock
         clock.pauses.clear()

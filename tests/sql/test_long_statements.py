@@ -9,7 +9,6 @@ from time import monotonic
 
 import pytest
 
-from dqshell.commands.prompt import watching
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Connection, Session
 from dqshell.driver.sessions import state
@@ -80,7 +79,7 @@ def test_watch_asks_once(session, monkeypatch):
         if len(rounds) == 3:
             raise Cancelled
 
-    monkeypatch.setattr(watching, "sleep", sleep)
+    monkeypatch.setattr("dqshell.system.clock.sleep", sleep)
     results, messages = typed(session, f".watch 1 {LONG}", answers="y\n")
     assert (results.splitlines().count("42"), messages.count("[y/N]")) == (3, 1)
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import Cancelled
-from dqshell.system import interrupts
+from dqshell.system import clock, interrupts
 from dqshell.system.threads import Inbox
 from tests.cli.program import surroundings
 from tests.limits import AT_ONCE, LIMIT
@@ -58,7 +58,7 @@ def test_who_looks_hears_of_it_once() -> None:
 def test_every_wait_ends_within_a_tenth_of_a_second(pipe: tuple[int, int], seconds: float | None, after: float) -> None:
     waits: list[Callable[[], object]] = [
         lambda: interrupts.wait(pipe[0], POLLIN, seconds),
-        lambda: interrupts.sleep(LIMIT),
+        lambda: clock.sleep(LIMIT),
         lambda: Inbox().take(LIMIT),
         lambda: interrupts.wait_for_end(child),
     ]
@@ -117,7 +117,7 @@ def test_another_signal_does_not_end_a_wait() -> None:
     try:
         threading.Timer(0.05, os.kill, [os.getpid(), signal.SIGUSR1]).start()
         begun = time.monotonic()
-        interrupts.sleep(0.2)
+        clock.sleep(0.2)
         assert time.monotonic() - begun >= 0.2
     finally:
         signal.signal(signal.SIGUSR1, before)
@@ -135,7 +135,7 @@ def test_an_interrupt_is_noted_where_python_drops_exceptions() -> None:
 
 BUSY = """
 import signal, sys, time
-from dqshell.system import interrupts
+from dqshell.system import clock, interrupts
 
 def end():
     print("the truth", flush=True)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from contextlib import ExitStack
 from dataclasses import dataclass
-from time import monotonic
 
 from ...driver import Connection, Listener, ServerInfo
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, identify, is_harmed_by_transfers
@@ -20,6 +19,7 @@ from ...errors import (
     Refused,
     TimedOut,
 )
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ..planning.policy import Policy
@@ -125,7 +125,7 @@ def _request(plan: TransferPlan, handing: Handing, connection: Connection, timeo
     crash after they have handed it over."""
     assert plan.next_leader.id is not None  # voters always have an id
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
-    begun = monotonic()
+    begun = clock.monotonic()
     try:
         handing.transfer(connection, plan.next_leader.id, timeout)
     except OutcomeUnknown as error:
@@ -133,7 +133,7 @@ def _request(plan: TransferPlan, handing: Handing, connection: Connection, timeo
         if error.reason == _NO_VOTER:
             raise Refused(f"{plan.next_leader.address} is no longer a voter, and only a voter can lead") from None
         return error
-    plan.took = (monotonic() - begun) * 1000
+    plan.took = (clock.monotonic() - begun) * 1000
     return None
 
 

@@ -15,8 +15,8 @@ from ...errors import (
     NoLeader,
     TimedOut,
 )
+from ...system import clock
 from ...system.deadline import Deadline
-from ...system.interrupts import sleep
 from ...system.log import Logger
 from ..planning.approval import Lapsed
 from ..planning.choice import leader_class
@@ -158,7 +158,7 @@ class LeadershipRound:
     def _move_to(self, address: str) -> None:
         """Move the leadership, or note why that fails. Then look again."""
         if self.findings.has_moved:
-            sleep(self._rest)
+            clock.sleep(self._rest)
         self._listener.waiting(f"moving the leadership to {address}")
         self._last_transfer = None
         try:

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...errors import Refused
+from ...system import clock
 from ...system.deadline import Deadline
-from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import listed
 from ..membership.administrator import Administrator, still_present
@@ -64,7 +64,7 @@ def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
     unheard = {member.address for member in admin.view.members() if member.id != node.id}
     admin.listener.notice("waiting until the other members have answered the application's next heartbeat")
     while unheard:
-        sleep(_POLL)
+        clock.sleep(_POLL)
         waited = deadline.elapsed
         if deadline.has_passed:
             why = f"no heartbeat of {listed(sorted(unheard))} was seen within {waited:.0f} s"

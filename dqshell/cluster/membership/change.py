@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from time import monotonic
 
 from ...driver import VOTER, Listener
 from ...errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partly_done
+from ...system import clock
 from ...system.log import Logger
 from ...system.progress import ignore
 from ...wording import joined, listed
@@ -53,7 +53,7 @@ def carry_out(
     texts = [str(step) for step in plan.steps]
     for number, step in enumerate(plan.steps):
         _log.info("step %d of %d: %s", number + 1, len(texts), step)
-        begun = monotonic()
+        begun = clock.monotonic()
         try:
             with under_approval(approval, everyone, listener, policy):
                 result = runner.run(step)
@@ -67,7 +67,7 @@ def carry_out(
             texts[number] = f"{result}, without the quorum check"
         approval.advance_to(number + 1)
         note(result)
-        listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")
+        listener.notice(f"done after {clock.monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
 
 

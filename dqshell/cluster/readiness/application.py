@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from ...applications.facts import Listed
 from ...driver import Listener
 from ...errors import Cancelled, Error, TimedOut
-from ...system.interrupts import sleep
+from ...system import clock
 from ...system.shell_command import shell_command
 from ...wording import listed
 from ..status import application_members
@@ -126,5 +126,5 @@ def _observer(target: Target, listener: Listener, seconds: float) -> Observer:
 def _keep_waiting(observer: Observer, what: str) -> bool:
     if not observer.countdown.keep_waiting(what):
         return False
-    sleep(_POLL)
+    clock.sleep(_POLL)
     return True

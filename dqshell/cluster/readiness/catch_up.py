@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from time import monotonic
 
 from ...data_directory.damage import Damaged
 from ...data_directory.header import HEADER_SIZE, SCHEMA_VERSION
@@ -33,6 +32,7 @@ from ...errors import (
     Refused,
     TimedOut,
 )
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.progress import PREPARING
@@ -82,7 +82,7 @@ def wait_until_caught_up(
     countdown = Countdown(target.patience, listener)
     first_page = first_page or partial(_first_page, address, database, shape, target, countdown)
     while True:
-        begun = monotonic()
+        begun = clock.monotonic()
         said = f"its copy of {database!r} does not have the test write yet"
         try:
             if has_version(first_page(), written):
@@ -95,7 +95,7 @@ def wait_until_caught_up(
             if not may_ask_another(error):
                 raise suspected("the request for a copy", error) from None
             said = error.message
-        took = monotonic() - begun
+        took = clock.monotonic() - begun
         if not countdown.keep_waiting(f"waiting for {address} to catch up"):
             raise TimedOut(
                 f"after {target.patience:g} s {address} has not caught up: {said}",

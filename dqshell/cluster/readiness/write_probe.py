@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from time import monotonic
-
 from ...driver import Listener
 from ...driver.quirks.releases import (
     COMPARES_BEGINNINGS,
@@ -18,6 +16,7 @@ from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.databases import look_up
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Busy, DatabaseError, NoLeader, Refused
+from ...system import clock
 from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ..planning.known_databases import has_database
@@ -40,7 +39,7 @@ def prove_write(
     if view.leader is None and not target.wait and not readonly:  # each node was just asked
         return 0.0, f"no write to {database!r} was tried: there is no leader"
     leader = view.leader.address if view.leader else target.addresses[0]
-    begun = monotonic()
+    begun = clock.monotonic()
     kind = KINDS[0]
     problem = ""
     try:
@@ -52,7 +51,7 @@ def prove_write(
             raise Refused(f"there is no database {database!r}")
         with target.session(database, listener, readonly=readonly, create=False) as session:
             session.limits.statement = target.patience  # a leader with a full disk may never answer
-            begun = monotonic()
+            begun = clock.monotonic()
             with session.atomic(write=True):
                 [(version,)] = session.run("PRAGMA user_version").fetchall()
                 session.run(f"PRAGMA user_version = {version!r}")
@@ -61,14 +60,14 @@ def prove_write(
             known.add(database, members)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
-        problem = _about_the_lock(database, monotonic() - begun, leader, kind, view)
+        problem = _about_the_lock(database, clock.monotonic() - begun, leader, kind, view)
     except NoLeader as error:
         _log.info("no test write to %r was tried: there is no leader", database)
         problem = f"no write to {database!r} was tried: {error.message}"
     except DatabaseError as error:
         _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
         problem = f"a write to {database!r} failed: {error.message}"
-    return (monotonic() - begun) * 1000, problem
+    return (clock.monotonic() - begun) * 1000, problem
 
 
 def _is_there(database: str, view: View, target: Target, known: Databases, listener: Listener) -> bool:

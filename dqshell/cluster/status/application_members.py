@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
-from time import monotonic
 from typing import Any
 
 from ... import applications
@@ -15,6 +14,7 @@ from ...driver import Connection, Network
 from ...driver.routing.databases import exists
 from ...errors import DatabaseError, Interrupted
 from ...sqltext.quoting import text_literal
+from ...system import clock
 from ...wire.messages import Open, QuerySql
 from .node import Node, View
 from .target import Target
@@ -117,12 +117,12 @@ def recent_members(view: View, target: Target) -> Sequence[Listed]:
     after a failure, too: a leader that answers no query must not delay each look.
     """
     known = target.application_list
-    is_recent = known.asked_at is not None and monotonic() - known.asked_at < _RECENT
+    is_recent = known.asked_at is not None and clock.monotonic() - known.asked_at < _RECENT
     if is_recent or not view.leader_is_confirmed:
         return known.members
     if known.members or _has_database(view, target.network):
         known.members = ask(view, target.network).members or known.members
-    known.asked_at = monotonic()
+    known.asked_at = clock.monotonic()
     return known.members
 
 

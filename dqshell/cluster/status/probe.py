@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
-from time import monotonic
 
 from ...driver import Connection, Listener, Network
 from ...driver.node.restart_marker import split_weight
@@ -17,6 +16,7 @@ from ...driver.routing.no_leader import believed
 from ...driver.routing.remembered_members import remember, remembered_cluster, still_belong
 from ...driver.transport.dial import is_same_endpoint
 from ...errors import Error, InterfaceError, NodeUnreachable
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.threads import Inbox, start_thread
 from ...wire.messages import Cluster, Describe, ServerInfo
@@ -44,7 +44,7 @@ class Question:
     ) -> None:
         self._with_release = with_release
         self.node = Node(address)
-        self.begun = monotonic()
+        self.begun = clock.monotonic()
         self.seconds: float | None = None
         start_thread(self._ask, (network, timeout, done))
 
@@ -53,10 +53,10 @@ class Question:
         try:
             with borrow(network, node.address, Connection.leader, timeout) as (connection, named):
                 about_release = QUESTIONS if self._with_release and connection.release is None else ()
-                begun = monotonic()
+                begun = clock.monotonic()
                 connection.foresee((Cluster(), 0), (Describe(), 0), *about_release)
                 node.members = connection.cluster()
-                node.latency = (monotonic() - begun) * 1000
+                node.latency = (clock.monotonic() - begun) * 1000
                 metadata = connection.describe()
                 node.named_leader, node.named_id = named.address, named.id
                 node.failure_domain = metadata.failure_domain
@@ -70,7 +70,7 @@ class Question:
         except Error as error:
             node.error = error
         finally:
-            self.seconds = monotonic() - self.begun
+            self.seconds = clock.monotonic() - self.begun
             done.put(self)
 
 
@@ -257,7 +257,7 @@ class _Round:
 
     def _give_up_on(self, question: Question) -> None:
         address = question.node.address
-        error = NotAwaited(f"no answer within {monotonic() - question.begun:.1f} s", node=address)
+        error = NotAwaited(f"no answer within {clock.monotonic() - question.begun:.1f} s", node=address)
         self._silence[address] = error, question
         self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ...errors import Cancelled, Error, InterfaceError
-from ...system.progress import ignore
 from ...system.shell_command import GIVEN, shell_command
 from .result import Result
 
@@ -317,7 +316,7 @@ def given_options(
     options: Sequence[click.Option],
     command: str,
     before: bool = False,
-    notice: Callable[[str], object] = ignore,
+    notice: Callable[[str], object] = lambda _text: None,
 ) -> tuple[Values, list[str]]:
     """Read the words of a dot-command. Raises InterfaceError.
 

@@ -29,9 +29,9 @@ from ...recovery.member_flaws import Grade
 from ...recovery.packed import PackedFolder, is_packed
 from ...recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
 from ...render.values import sanitize
+from ...system import clock
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
-from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import counted, listed, readable_size
 from ..data.arguments import only_one
@@ -142,7 +142,7 @@ def _archive_regularly(
         except Error as error:  # the next attempt follows
             console.error(error)
         console.flush()
-        sleep(next_run.left)
+        clock.sleep(next_run.left)
 
 
 def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:

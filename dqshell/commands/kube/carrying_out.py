@@ -18,7 +18,7 @@ from ...kube.writing.volumes import Retained, named_volumes
 from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...sql.executor import check_reads
-from ...system.interrupts import sleep
+from ...system import clock
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.result import Result
@@ -160,7 +160,7 @@ def _after_the_controllers(console: Console, written: Written, purpose: str) -> 
     """Give Kubernetes' controllers their turn. An interrupt or an error from now on says what was written."""
     console.progress("waiting for Kubernetes' controllers")
     try:
-        sleep(second_look.SECONDS)
+        clock.sleep(second_look.SECONDS)
         yield
     except (Cancelled, Error) as error:
         raise partly_done(error, Partial(_done_so_far(written), left=purpose)) from None

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
-from time import localtime, monotonic, strftime
+from time import localtime, strftime
 
 from ...errors import Error, Interrupted
 from ...kube.compaction import Compaction, compaction_of
@@ -16,8 +16,8 @@ from ...kube.kine import Kine
 from ...kube.usage import Activity, newest, page_bytes
 from ...monitoring.screen import Screen, sparkline
 from ...output.console import Console, safe
+from ...system import clock
 from ...system.deadline import Deadline
-from ...system.interrupts import wait
 from ...wording import readable_size
 
 _KEPT = 300  # samples in the graph
@@ -56,7 +56,7 @@ def _take_sample(kine: Kine, previous: Sample | None) -> Sample:
     """Look at the cluster once. If it cannot be reached, the sample says so, and the watch goes on."""
     try:
         compaction = compaction_of(kine.query)
-        sample = Sample(monotonic(), compaction, page_bytes(kine))
+        sample = Sample(clock.monotonic(), compaction, page_bytes(kine))
         if previous is not None and previous.compaction is not None:
             earlier = previous.compaction.revision
             sample.rate = max(compaction.revision - earlier, 0) / (sample.taken_at - previous.taken_at)
@@ -66,7 +66,7 @@ def _take_sample(kine: Kine, previous: Sample | None) -> Sample:
     except Error as error:
         if error.survives or isinstance(error, Interrupted):
             raise
-        return Sample(monotonic(), error=error.message)
+        return Sample(clock.monotonic(), error=error.message)
     return sample
 
 
@@ -122,7 +122,7 @@ def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person:
                 console.line(_as_json(sample))
                 console.flush()
                 # This waits for no event, so it ends early only if the reader of our output has gone.
-                is_over = wait(environment.stdout.fileno(), 0, next_sample.left)
+                is_over = clock.wait(environment.stdout.fileno(), 0, next_sample.left)
             if is_over:
                 return
 

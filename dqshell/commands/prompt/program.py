@@ -8,8 +8,9 @@ from io import BufferedReader
 from ...errors import Cancelled, Error, InterfaceError
 from ...sql.script import is_complete
 from ...sql.script_file import open_script
+from ...system import clock
 from ...system.environment import Reader
-from ...system.interrupts import raise_if_interrupted, sleep, wait_for_end
+from ...system.interrupts import raise_if_interrupted, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
@@ -78,7 +79,7 @@ def _shell(shell: Shell, line: str) -> None:
         if code:
             raise_if_interrupted()  # Ctrl-C may have ended it before the wait noticed
     except Cancelled:
-        sleep(_TO_END)  # it got the signal, too
+        clock.sleep(_TO_END)  # it got the signal, too
         shell.position.is_done = process.poll() == 0  # then a script is resumed behind it
         process.kill()
         shell.console.say("")  # the terminal shows ^C

@@ -9,7 +9,7 @@ from time import strftime
 from ...driver import Value
 from ...driver.sessions.retry_rule import Attempts
 from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, NoLeader, Refused
-from ...system.interrupts import sleep
+from ...system import clock
 from ..framework.dot_command import Shell
 
 
@@ -32,7 +32,7 @@ def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None =
             except Interrupted:
                 return
             shell.console.done()
-            sleep(pause)
+            clock.sleep(pause)
     except Cancelled:
         shell.console.say("")  # the terminal shows ^C
     finally:

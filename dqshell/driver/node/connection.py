@@ -7,7 +7,6 @@ from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial, wraps
-from time import monotonic
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
 
 from ...errors import (
@@ -25,6 +24,7 @@ from ...errors import (
     TimedOut,
     from_failure,
 )
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...wire import messages
@@ -120,7 +120,7 @@ class Connection(Exchange, ABC):
         Raises NodeUnreachable, ConfigurationError. The handshake is sent with the first request.
         """
         try:
-            stream = dial(address, monotonic() + timeout)
+            stream = dial(address, clock.monotonic() + timeout)
         except NodeUnreachable as error:
             _log.info("%s is unreachable: %s", address, error.reason)  # no database is involved yet
             if file := current_trace():

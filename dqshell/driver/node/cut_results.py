@@ -20,10 +20,10 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from itertools import takewhile
 from threading import Event, Lock
-from time import monotonic
 
 from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
 from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
+from ...system import clock
 from ...system.interrupts import note
 from ...system.log import Logger
 from ...system.threads import start_thread
@@ -92,7 +92,7 @@ class _Rest:
         self._failure = failure
         self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
         self._is_check = connection.is_checking or cleanup.listener.is_checking
-        self._begun = monotonic()
+        self._begun = clock.monotonic()
         self._is_explained = False
         self._is_recalled = Event()  # tells the thread to stop
         self._reading = Lock()  # held by the thread
@@ -146,7 +146,7 @@ class _Rest:
 
     @property
     def _spent(self) -> float:
-        return monotonic() - self._begun
+        return clock.monotonic() - self._begun
 
     @property
     def _is_small(self) -> bool:
@@ -154,7 +154,7 @@ class _Rest:
 
     @property
     def _is_flowing(self) -> bool:
-        return self._connection.is_streaming and monotonic() - self._connection.last_used < _STALLED
+        return self._connection.is_streaming and clock.monotonic() - self._connection.last_used < _STALLED
 
     @property
     def harmless_end(self) -> str:
@@ -174,7 +174,7 @@ class _Rest:
 
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive."""
-        is_silent = min(self._spent, monotonic() - self._connection.last_used) >= _QUIET
+        is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _QUIET
         if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
             self._failure = NoAnswer("another node has taken over")
         if self._failure is None:
@@ -245,7 +245,7 @@ class _Rest:
             if self not in _in_background:
                 return
             _in_background.remove(self)
-        self._begun = monotonic()
+        self._begun = clock.monotonic()
         self.finish()
 
     # Messages.

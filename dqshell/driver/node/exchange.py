@@ -6,7 +6,6 @@ import os
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
@@ -20,6 +19,7 @@ from ...errors import (
     RemoteProtocolError,
     reason_of,
 )
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
@@ -116,7 +116,7 @@ class Exchange:
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
         self.address = address
         self.timeout = timeout
-        self.last_used = self.last_sent = monotonic()
+        self.last_used = self.last_sent = clock.monotonic()
         self.requests = self.bytes_sent = self.discarded = 0
         self.cleanup: Cleaner | None = None
         self.is_streaming = self.was_unacknowledged = False
@@ -251,7 +251,7 @@ class Exchange:
         self.requests += 1
         self.bytes_sent += len(data)
         self._request_size = len(data)
-        self.last_sent = monotonic()
+        self.last_sent = clock.monotonic()
         self._write(data, reply_timeout)
         self._greeting = b""
 
@@ -290,8 +290,8 @@ class Exchange:
                 raise_if_interrupted()  # these frames need no wait, which would notice an interrupt
                 return self._spool.take()
             while (frame := self._reader.next_frame()) is None:
-                begun = begun or monotonic()
-                silent = 0.0 if reply_timeout else monotonic() - begun
+                begun = begun or clock.monotonic()
+                silent = 0.0 if reply_timeout else clock.monotonic() - begun
                 if silent > self.timeout and not was_late and self._stream.has_news():
                     # This process was stopped (Ctrl-Z, a frozen machine), and the answer arrived in the meantime.
                     was_late, silent = True, self.timeout - 0.01
@@ -306,7 +306,7 @@ class Exchange:
                 raise error.amended(detail=f"reads behind this one were on their way, too ({reads})") from None
             raise
         self._heard = True
-        self.last_used = monotonic()
+        self.last_used = clock.monotonic()
         return frame
 
     def _only_frame(self, reply_timeout: Patience | None) -> Frame:
@@ -448,7 +448,7 @@ class Exchange:
             self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
             self.discarded += len(data)
             self.is_streaming = self.is_streaming or self.discarded >= _PAGE
-            self.last_used = monotonic()
+            self.last_used = clock.monotonic()
         return True
 
     def _arrived(self, seconds: float) -> memoryview:

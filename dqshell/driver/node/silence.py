@@ -12,10 +12,10 @@ No time limit can do that: a statement may be silent for hours. So two sources o
 from __future__ import annotations
 
 from collections.abc import Callable
-from time import monotonic
 from typing import NamedTuple
 
 from ...errors import ConnectionDropped
+from ...system import clock
 from ...system.threads import Inbox
 from ..transport.tcp import Tcp
 
@@ -41,24 +41,24 @@ class Silence:
     def __init__(self, tcp: Tcp | None, step: float, seconds: float) -> None:
         self._tcp = tcp
         self._step = step
-        self._begun = monotonic() - seconds
+        self._begun = clock.monotonic() - seconds
         self._findings: Inbox | None = None  # of the inquiry that is under way
 
     def has_moved(self) -> bool:
         """Whether data has moved since the last call, however slowly. Raises ConnectionDropped, OSError."""
         if self._tcp is not None and self._tcp.watch(2 * self._step):
-            self._begun, self._findings = monotonic(), None
+            self._begun, self._findings = clock.monotonic(), None
             return True
         finding = None if self._findings is None else self._findings.take()
         if finding:
-            raise ConnectionDropped(f"no answer for {monotonic() - self._begun:.0f} s: {finding}")
+            raise ConnectionDropped(f"no answer for {clock.monotonic() - self._begun:.0f} s: {finding}")
         if finding is not None:
             self._findings = None
         return False
 
     def is_time_to_inquire(self, delay: float) -> bool:
         """Whether the silence is suspicious, and no inquiry is under way. `delay`: more seconds to allow."""
-        return self._findings is None and monotonic() - self._begun >= self._step + delay - 0.1
+        return self._findings is None and clock.monotonic() - self._begun >= self._step + delay - 0.1
 
     def inquire(self, inquiry: Inquiry) -> None:
         """Start an inquiry in a thread of its own, so that it does not delay the answer."""

@@ -14,10 +14,10 @@ from __future__ import annotations
 import os
 from collections import deque
 from collections.abc import Callable
-from time import monotonic
 from typing import Any, NamedTuple
 
 from ...errors import RemoteProtocolError, reason_of
+from ...system import clock
 from ...wire.framing import HANDSHAKE, HEADER, FilesStart, Frame, FrameReader
 from ..transport.stream import Stream
 from .signals import is_from_handler
@@ -128,7 +128,7 @@ class TracedStream:
             frame = Frame(kind, schema, bytes(sent[HEADER.size : size]))
             del sent[:size]
             self._requests += 1
-            self._unanswered.append(_Asked(self._requests, monotonic()))
+            self._unanswered.append(_Asked(self._requests, clock.monotonic()))
             line = f"> #{self._requests} {name_of_request(frame)} {size} B"
             self._write(_with_content(line, describe_request(frame, self._file.with_values)))
 
@@ -165,7 +165,7 @@ class TracedStream:
 
 
 def _since(asked: _Asked) -> str:
-    return f"{(monotonic() - asked.time) * 1000:.1f} ms"
+    return f"{(clock.monotonic() - asked.time) * 1000:.1f} ms"
 
 
 def _with_content(line: str, content: str) -> str:

@@ -23,13 +23,13 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import takewhile
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...system import clock
 from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params
@@ -306,7 +306,7 @@ class DeclaredTypes:
     def _check_if_due(self, connection: Connection, sql: str, is_risky: bool = False) -> None:
         """Check the version of the schema if the last check is old, or if `sql` has a new name or `is_risky`."""
         words = sql.split()
-        is_old = self._version is None or monotonic() - self._checked_at > _OLD
+        is_old = self._version is None or clock.monotonic() - self._checked_at > _OLD
         if not (is_old or is_risky) and self._known_words.issuperset(words):
             self._was_just_checked = False
             return
@@ -329,7 +329,7 @@ class DeclaredTypes:
             self._forget()
         self._version = version
         self._was_just_checked = True
-        self._checked_at = monotonic()
+        self._checked_at = clock.monotonic()
 
     def _whole_schema(self, connection: Connection) -> TypedColumns:
         if self._whole is not None:

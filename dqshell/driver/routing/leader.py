@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from time import monotonic
 
 from ...errors import Error, NoLeader, Refused
+from ...system import clock
 from ...system.log import Logger
 from ...system.threads import Inbox, start_thread
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
@@ -43,8 +43,8 @@ class _Candidate:
 
     def postpone(self) -> None:
         """Wait longer before the next attempt, up to a limit and with jitter, so that clients do not ask in step."""
-        jitter = monotonic() * 1e6 % 0.5  # from the clock, because importing `random` would delay every start
-        self.due = monotonic() + self.pause * (1.0 - jitter)
+        jitter = clock.monotonic() * 1e6 % 0.5  # from the clock, because importing `random` would delay every start
+        self.due = clock.monotonic() + self.pause * (1.0 - jitter)
         self.pause = min(self.pause * 2, _LONGEST_PAUSE)
 
 
@@ -77,7 +77,7 @@ class Search:
         self._progress = progress
         self._questions = ((Leader(), 0), (Cluster(), 0), *questions)
         self._answers = Inbox()
-        self.begun = monotonic()
+        self.begun = clock.monotonic()
         self.named = Inbox()  # each node that has answered, with the leader that it named; also after the search
         self._is_over = False
         voters = {member.address for member in self.members if member.role == VOTER}
@@ -103,29 +103,31 @@ class Search:
 
         If `wait` is too short for an answer, each node is still heard once (see `patience`), within `at_most` seconds.
         """
-        begun = monotonic() - spent
+        begun = clock.monotonic() - spent
         for_first_answers = min(patience(wait, self._network.timeout), at_most)
         _log.debug("looking for the leader among %s, for at most %.1f s", ", ".join(self._candidates), wait - spent)
         for candidate in list(self._candidates.values())[1:]:
-            candidate.due = monotonic() + _HEAD_START
+            candidate.due = clock.monotonic() + _HEAD_START
         try:
             while True:
-                now = monotonic()
+                now = clock.monotonic()
                 limit = wait if len(self.verdicts) == len(self._candidates) else for_first_answers
                 if now - begun >= limit:
                     raise self._failure(f"no leader within {round(wait, 1):g} s", wait)
                 self._ask_all_due(now)
                 if leader := self._take_answers(self._next_wakeup(now, begun + limit)):
-                    _log.debug("found the leader %s after %.3f s", leader.address, monotonic() - begun)
+                    _log.debug("found the leader %s after %.3f s", leader.address, clock.monotonic() - begun)
                     return leader
                 self._move_if_replaced()
                 if not patient and self._nobody_there():
                     raise self._failure("no node answers")
                 if self._progress is not None:
-                    self._progress(monotonic() - begun, self.verdicts)
+                    self._progress(clock.monotonic() - begun, self.verdicts)
         except NoLeader:
             silent = [address for address, candidate in self._candidates.items() if candidate.verdict is None]
-            _log.info("found no leader in %.1f s; still silent: %s", monotonic() - begun, ", ".join(silent) or "none")
+            _log.info(
+                "found no leader in %.1f s; still silent: %s", clock.monotonic() - begun, ", ".join(silent) or "none"
+            )
             raise
         finally:
             self._is_over = True
@@ -189,7 +191,7 @@ class Search:
         if candidate.verdict is None:
             candidate.due = 0.0
         elif is_named_by_other and not candidate.asking:
-            candidate.due = min(candidate.due, monotonic() + _FIRST_PAUSE)
+            candidate.due = min(candidate.due, clock.monotonic() + _FIRST_PAUSE)
 
     def _move_if_replaced(self) -> None:
         """Go on with the cluster that has taken the place of ours, if there is one. Raises Refused if we must not."""
@@ -216,7 +218,7 @@ class Search:
 
     def _ask(self, address: str) -> None:
         """Ask one node. Runs in its own thread, so a node that hangs delays nothing else."""
-        begun = monotonic()
+        begun = clock.monotonic()
         connection = server = None
         error: Error | None = None
         members: list[ServerInfo] = []
@@ -228,7 +230,7 @@ class Search:
             members = connection.cluster()
         except Error as caught:
             error = caught
-        verdict = Verdict(address, (monotonic() - begun) * 1000, server, error)
+        verdict = Verdict(address, (clock.monotonic() - begun) * 1000, server, error)
         leads = error is None and server is not None and server.address == address
         if connection is not None:
             connection.server = server

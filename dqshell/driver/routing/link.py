@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import (
@@ -22,7 +21,7 @@ from ...errors import (
     RowsExpected,
 )
 from ...sqltext.statement import Statement
-from ...system.interrupts import sleep
+from ...system import clock
 from ...system.log import Logger
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from ...wording import joined
@@ -159,7 +158,7 @@ class Link:
         """
         if self.connection is not None:
             return self.connection
-        begun = monotonic()
+        begun = clock.monotonic()
         try:
             self.connection = connection = self._find(begun, is_for_reading)
         except NoLeader:
@@ -167,7 +166,7 @@ class Link:
             raise
         self.found_no_leader = False
         self.address = connection.address
-        _log.info("connected to the leader %s after %.3f s", self.address, monotonic() - begun)
+        _log.info("connected to the leader %s after %.3f s", self.address, clock.monotonic() - begun)
         if notice := joined(self._reconnection(then), losses):
             tell = self.listener.caveat if losses else self.listener.notice
             tell(notice)
@@ -200,7 +199,7 @@ class Link:
     def follow_members(self, connection: Connection) -> None:
         """Ask the connected node for the members. It is one of ours, whatever it lists. Raises DatabaseError."""
         members = connection.cluster()
-        self._has_members_since = monotonic()
+        self._has_members_since = clock.monotonic()
         if members and members != self.members:
             _log.debug("the members have changed; %s lists %d", connection.address, len(members))
             self.cluster.follow(members)
@@ -255,7 +254,7 @@ class Link:
     def _find(self, begun: float, is_for_reading: bool) -> Connection:
         """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
         while True:
-            connection = self._search(monotonic() - begun)
+            connection = self._search(clock.monotonic() - begun)
             search = self._latest_search
             assert search is not None
             members, is_identified = search.members, False
@@ -274,7 +273,7 @@ class Link:
             else:
                 self._joined(connection.address, search)
                 return connection
-            sleep(0.02)
+            clock.sleep(0.02)
 
     def _identify(self, connection: Connection, members: list[ServerInfo], is_for_reading: bool) -> None:
         """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read."""
@@ -292,9 +291,9 @@ class Link:
         if self.is_bare and self._database is not None:
             _log.debug("the database does not exist; it is not opened, because that would create it")
         if self._database is not None and not self.is_bare:
-            begun = monotonic()
+            begun = clock.monotonic()
             _open(connection, self._database, self.questions(members))
-            self.delay = min(monotonic() - begun, _FARTHEST)
+            self.delay = min(clock.monotonic() - begun, _FARTHEST)
             self._restore_settings(connection)
 
     def _check_may_search_again(
@@ -307,7 +306,7 @@ class Link:
         died_of_opening = isinstance(error, NodeUnreachable) and is_identified and not is_silent  # see `_open`
         if died_of_opening or not may_ask_another(error):
             raise error
-        if monotonic() - begun >= self.limits.wait:
+        if clock.monotonic() - begun >= self.limits.wait:
             is_stuck = is_silent and not isinstance(error.__cause__, ConnectionDropped)
             advice = None
             if is_stuck:
@@ -321,7 +320,7 @@ class Link:
         if search.census.has_moved and cluster.members:
             self.listener.caveat(another_cluster(address, cluster.members, members))
         cluster.follow(members, search.census.in_other_clusters)
-        self.members, self._has_members_since = members, monotonic()
+        self.members, self._has_members_since = members, clock.monotonic()
         known = {address, *(member.address for member in members)} | self._asked
         if not search.census.has_moved:
             known.update(cluster.listed.values())  # a cluster.yaml means its members, and no others at their addresses
@@ -334,7 +333,7 @@ class Link:
 
     def _search(self, spent: float) -> Connection:
         """Find the leader and connect to it. `spent` is how many seconds of `limits.wait` are used up already."""
-        begun = monotonic() - spent
+        begun = clock.monotonic() - spent
         searches: list[Search] = []
 
         def search(cluster: KnownCluster) -> Search:
@@ -348,7 +347,9 @@ class Link:
             wait, tell = self.limits.wait - spent, self.listener.notice
             if connection := search_with_others(search, self.cluster, self.network, wait, tell):
                 return connection
-            return search(self.cluster).run(self.limits.wait, patient=bool(self.members), spent=monotonic() - begun)
+            return search(self.cluster).run(
+                self.limits.wait, patient=bool(self.members), spent=clock.monotonic() - begun
+            )
         finally:
             verdicts = [str(verdict) for attempt in searches for verdict in attempt.verdicts]
             self.listener.detail(f"looked for the leader: {'; '.join(verdicts)}")

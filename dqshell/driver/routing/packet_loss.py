@@ -15,8 +15,8 @@ from functools import partial
 
 from ...errors import Error, NoAnswer, NodeUnreachable
 from ...sqltext.statement import Statement
+from ...system import clock
 from ...system.deadline import Deadline
-from ...system.interrupts import sleep
 from ...system.log import Logger
 from ...wire.messages import Open, QuerySql
 from ..node.connection import Connection
@@ -67,7 +67,7 @@ class _SecondLook:
             kind = identify(first)
             self._ask_small(first)
             first.foresee((_LARGE, 0))
-            sleep(self.seconds)
+            clock.sleep(self.seconds)
             with self.connect() as second:
                 self._ask_small(second)
             first.timeout = _GRACE

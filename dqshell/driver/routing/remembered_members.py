@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from time import monotonic
 
 from ...errors import NoLeader, Refused
+from ...system import clock
 from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wording import plural
@@ -71,7 +71,7 @@ def search_with_others(
         return None
     servers = cluster.servers
     named = search(cluster)
-    begun = monotonic()
+    begun = clock.monotonic()
     brief = min(max(wait, 0.0), _SILENCE_SECONDS)
     try:
         return named.run(brief, at_most=_SILENCE_SECONDS)
@@ -82,7 +82,7 @@ def search_with_others(
     _log.info("none of the given servers answers, so the members that were seen last time are asked")
     wider = search(remembered)
     try:
-        connection = wider.run(max(wait - monotonic() + begun, brief))
+        connection = wider.run(max(wait - clock.monotonic() + begun, brief))
         if still_belong(servers, remembered.members, wider.members):
             verb = plural(len(servers), "does", "do")
             tell(f"{', '.join(servers)} {verb} not answer; found its cluster through the members seen last time")

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from time import monotonic
 from typing import Any
 
 from ...errors import GOES_ON, NoAnswer, TimedOut
+from ...system import clock
 from ...system.log import Logger
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
@@ -48,7 +48,7 @@ class ReplyTimeout:
         self._link = link
         self._listener = listener or link.listener
         self._limit = link.limits.statement if limit is None else limit
-        self.begun = self._last_call = monotonic()
+        self.begun = self._last_call = clock.monotonic()
         self._has_told_stuck = False
         self._time_asking_others = 0.0  # seconds of this silence that were spent asking other nodes
 
@@ -66,7 +66,7 @@ class ReplyTimeout:
         wait = self._next_wait(silent)
 
         if self._limit is not None:
-            limit, left = self._limit, self.begun + self._limit - monotonic()
+            limit, left = self._limit, self.begun + self._limit - clock.monotonic()
         elif limits.silence is not None:
             limit, left = limits.silence, limits.silence - silent
         else:
@@ -78,7 +78,7 @@ class ReplyTimeout:
     def _check_after_gap(self, silent: float) -> None:
         """If we have not read for a while, make sure that reading on does not crash the node. Raises NoAnswer."""
         link = self._link
-        now = monotonic()
+        now = clock.monotonic()
         gap, self._last_call = now - self._last_call, now
         reads_on_after_gap = gap > _GAP and self.has_rows and not silent
         if reads_on_after_gap and link.kind.may(CRASHES_ON_LATE_READERS):
@@ -87,7 +87,7 @@ class ReplyTimeout:
                 raise NoAnswer(
                     "the node has lost the leadership, and would crash if the rest were read", node=link.address
                 )
-            self._last_call = monotonic()
+            self._last_call = clock.monotonic()
 
     def _next_wait(self, silent: float) -> float:
         """The seconds until something is to be done about this silence. Raises NoAnswer."""
@@ -105,7 +105,7 @@ class ReplyTimeout:
         """Ask whether waiting makes sense, and tell the user. Raises NoAnswer."""
         link = self._link
         node = link.address
-        begun = monotonic()
+        begun = clock.monotonic()
         if other := link.other_leader():
             _log.info("%s has been silent for %.1f s, and %s leads now: giving up the wait", node, silent, other)
             message = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
@@ -116,7 +116,8 @@ class ReplyTimeout:
         if silent >= max(_LONG, 3 * link.limits.step) and not self._has_told_stuck:
             self._has_told_stuck = True
             self._listener.stuck(f"{node} has not answered for {silent:.0f} s, and no other node leads")
-        self._time_asking_others += min(monotonic() - begun, _LOOK_AGAIN)  # longer only if this process was stopped
+        # It takes longer only if this process was stopped.
+        self._time_asking_others += min(clock.monotonic() - begun, _LOOK_AGAIN)
 
 
 class Result:

@@ -9,9 +9,9 @@ this is sufficient.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from time import monotonic
 
 from ...errors import DatabaseError, Error
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.threads import Inbox
@@ -85,7 +85,7 @@ class Vote:
     def __init__(
         self, voters: Voters, members: Sequence[ServerInfo], seconds: float, search: Search | None = None
     ) -> None:
-        self._started = monotonic()
+        self._started = clock.monotonic()
         self.begun = search.begun if search else self._started
         self._voters = voters
         self._all_voters = [member for member in members if member.role == VOTER]
@@ -125,7 +125,7 @@ class Vote:
         seconds = self._seconds if patience is None else patience
         while self._missing > 0 and self._refusals < len(self._others):
             limit = _HEAD_START if self._unasked else seconds
-            answer = self._answers.take(self._started + limit - monotonic())
+            answer = self._answers.take(self._started + limit - clock.monotonic())
             if answer is not None:
                 self._count_answer(*answer)
             elif self._unasked:  # those that were asked are slow, so ask all

@@ -21,11 +21,11 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from threading import Lock, RLock
-from time import monotonic, sleep
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from ...errors import Cancelled, Error, Interrupted, reason_of
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import note
 from ...system.log import Logger
@@ -154,7 +154,7 @@ class Keeper:
 
     def restart_clock(self) -> None:
         """Watch what is open now. Call it after each statement, and after a change of the limits."""
-        self._ran, self._is_stuck = monotonic(), False
+        self._ran, self._is_stuck = clock.monotonic(), False
         if self.idle.restart_clock() or self._has_unread_results:
             _watcher.add(self, is_reading=self._has_unread_results)
 
@@ -167,7 +167,7 @@ class Keeper:
     def _is_behind(self) -> bool:
         """Whether the program is slower than the node. If it keeps waiting for rows, a file would only cost time."""
         connection = self._state.link.connection
-        return connection is not None and monotonic() - max(self._ran, connection.last_wait) > _HEAD_START
+        return connection is not None and clock.monotonic() - max(self._ran, connection.last_wait) > _HEAD_START
 
     def look(self) -> None:
         """Start the work that is due, or stop being watched if there will be none. The watcher calls this."""
@@ -195,7 +195,7 @@ class Keeper:
             _log.debug("the result is fetched slowly; storing the rest, so that the query ends on the node")
         try:
             while self._read_on():
-                sleep(_PAUSE)
+                clock.sleep_uninterrupted(_PAUSE)
             with self:
                 if not self._has_unread_results:
                     self.idle.act()
@@ -305,7 +305,7 @@ class _Watcher:
 
     def _run(self) -> None:
         while self._look():
-            sleep(_TICK)
+            clock.sleep_uninterrupted(_TICK)
             if _is_last_thread():
                 finish_all()
                 self.reset()

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from time import monotonic
 from typing import TypeVar
 
 from ...sqltext.statement import Statement
+from ...system import clock
 from .bulk_work import BulkWork
 
 _Value = TypeVar("_Value")
@@ -44,7 +44,7 @@ class QuickRuns:
             _keep_recent(self._writes, sql, None)
         key = _key(statement.sql, values)
         if is_quick and (statement.reads or statement.changes_rows):
-            _keep_recent(self._runs, key, (monotonic(), self._rows_changed))
+            _keep_recent(self._runs, key, (clock.monotonic(), self._rows_changed))
         else:
             self._runs.pop(key, None)
         self._rows_changed += rows_changed
@@ -63,7 +63,9 @@ class QuickRuns:
         if run is None:
             return False
         ended, rows_changed = run
-        return monotonic() - ended < _RECENT_SECONDS and self._rows_changed - rows_changed <= _MAX_ROWS_CHANGED_SINCE
+        return (
+            clock.monotonic() - ended < _RECENT_SECONDS and self._rows_changed - rows_changed <= _MAX_ROWS_CHANGED_SINCE
+        )
 
     def has_batch_before(self, batch: BulkWork) -> bool:
         return self._batch is not None and batch.continues(self._batch)

@@ -15,10 +15,9 @@ different states.
 
 from __future__ import annotations
 
-from time import monotonic
-
 from ...errors import BusySnapshot, DatabaseError
 from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Statement
+from ...system import clock
 from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
@@ -61,7 +60,7 @@ class IdleTransaction:
         if not self._state.transaction.is_open:
             self._others = None
             return False
-        self._ran = self._active = monotonic()
+        self._ran = self._active = clock.monotonic()
         self._is_warned = False
         return self.may_expire
 
@@ -98,7 +97,7 @@ class IdleTransaction:
         node, began = link.address, transaction.began
         if node is None or not self.may_expire or transaction.lock is Lock.NONE or self.limit is not None:
             self._others = None
-        elif (self._others is None or self._watched != began) and monotonic() - began >= _SHORT:
+        elif (self._others is None or self._watched != began) and clock.monotonic() - began >= _SHORT:
             others = OtherWriters()
             others.watch(link, node)
             self._others, self._watched = others, began
@@ -110,7 +109,7 @@ class IdleTransaction:
             return ""
         if not transaction.only_reads and others.wrote_after < self._ran:
             return ""  # its last statement may have taken the write lock
-        pause = monotonic() - self._ran
+        pause = clock.monotonic() - self._ran
         if others.write_much and pause >= _SHORT:
             return "others wrote so much that its snapshot could crash the node"
         if others.write_steadily and pause >= USUAL_LIMIT:
@@ -123,12 +122,12 @@ class IdleTransaction:
         """Whether `act` has something to do: warn after a third of the limit, or end the transaction."""
         if self.has_fetched:
             self.has_fetched = self._is_warned = False
-            self._active = monotonic()
+            self._active = clock.monotonic()
         limit = self.limit
         if limit is None:
             return bool(self._danger())
         due_after = limit if self._is_warned else limit / 3
-        return monotonic() - self._active >= due_after
+        return clock.monotonic() - self._active >= due_after
 
     def act(self) -> None:
         """Do what is due. The connection may have a result that was read on, and that the program is still fetching."""
@@ -141,7 +140,7 @@ class IdleTransaction:
             return
         reason = self._danger() if limit is None else f"it was idle for {limit:g} s"
         self.release(reason)
-        self._ran = self._active = monotonic()
+        self._ran = self._active = clock.monotonic()
         if self._state.transaction.is_lost:
             then = "Nothing of it was applied. Run BEGIN again, or ROLLBACK to continue without a transaction"
         else:

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from time import monotonic
 
 from ...errors import DatabaseError, Error, ExitCode, NotLeader, TimedOut
+from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.threads import ask_all
@@ -97,7 +97,7 @@ class Load:
 
     def add(self, size: float) -> None:
         """Count so many bytes, and warn if they make the load large."""
-        now = monotonic()
+        now = clock.monotonic()
         trickle, self._counted_at = _TRICKLE * (now - self._counted_at), now
         self._written = max(self._written - trickle, 0.0) + size
         if warning := self.take_warning(self._size):

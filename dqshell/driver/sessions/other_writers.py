@@ -11,11 +11,11 @@ import os
 from collections import deque
 from contextlib import suppress
 from threading import Lock
-from time import monotonic, sleep
 from typing import NamedTuple
 from weakref import WeakSet
 
 from ...errors import Busy, Error
+from ...system import clock
 from ...system.log import Logger
 from ...system.threads import start_thread
 from ..node.connection import Connection
@@ -117,7 +117,7 @@ class _Watches:
             with network.connect(place.node, SILENCE) as connection:  # 1.18.2 answers nobody while it runs a statement
                 connection.open(place.database)
                 while self._look(place, connection):
-                    sleep(_PAUSE)
+                    clock.sleep_uninterrupted(_PAUSE)
         except Error as error:
             _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
             with self._lock:
@@ -132,7 +132,7 @@ class _Watches:
                 del self._served[place]
                 return False
         with suppress(Busy):
-            now = monotonic()
+            now = clock.monotonic()
             [(version, pages)] = connection.query(_LOOK).fetchall()
             for writers in served:
                 writers.see(now, int(str(version)), int(str(pages)))

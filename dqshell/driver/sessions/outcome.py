@@ -14,8 +14,6 @@ Errors that the connection survives, such as those in the SQL, stay as they are.
 
 from __future__ import annotations
 
-from time import monotonic
-
 from ...errors import (
     Busy,
     BusySnapshot,
@@ -36,7 +34,7 @@ from ...errors import (
     TransactionLost,
 )
 from ...sqltext.statement import Statement
-from ...system.interrupts import sleep
+from ...system import clock
 from ...system.log import Logger
 from ..node.crashes import may_ask_another
 from ..node.limits import Limits
@@ -124,7 +122,7 @@ class Retries:
 
     def _obstacle(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
         """Why there is no further attempt; "" if there is one."""
-        spent = monotonic() - self._begun
+        spent = clock.monotonic() - self._begun
         if isinstance(error, BusySnapshot):
             return "another connection has written since its transaction read, so waiting cannot help"
         if isinstance(error, Busy):
@@ -142,5 +140,5 @@ class Retries:
 
     def pause(self) -> None:
         """Wait before the next attempt. Raises Cancelled."""
-        sleep(self._pause)
+        clock.sleep(self._pause)
         self._pause = min(self._pause * 2, _LONGEST_PAUSE)

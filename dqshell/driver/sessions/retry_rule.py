@@ -21,12 +21,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
-from ...system.interrupts import sleep
+from ...system import clock
 from ...system.log import Logger
 from ...wire.rows import Page
 from ...wire.values import Params, Value
@@ -201,7 +200,7 @@ class Attempts:
         if self._failures == self._most or self._deaths == _DEATHS:
             raise error
         self.check(error)
-        sleep(0.02 * self._failures)
+        clock.sleep(0.02 * self._failures)
 
     def check(self, error: Error) -> None:
         """Raise the error, with the reason in its advice, if the work may have stopped a node. Raises NoLeader."""
@@ -228,7 +227,7 @@ def _may_have_been_running(error: DatabaseError, connection: Connection, stateme
             return bool(connection.query_sql)
         return statement.reads and bool(connection.queries_ahead)  # a script would go on to them
     if error.may_have_crashed:  # it ran out of memory, or somebody has killed it for being stuck
-        return monotonic() - max(connection.last_used, connection.last_sent) >= QUICK_SECONDS
+        return clock.monotonic() - max(connection.last_used, connection.last_sent) >= QUICK_SECONDS
     return isinstance(error, (NoAnswer, TimedOut))
 
 

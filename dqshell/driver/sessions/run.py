@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from time import monotonic
 
 from ...errors import (
     Busy,
@@ -31,6 +30,7 @@ from ...errors import (
     interrupted_behind,
 )
 from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT
+from ...system import clock
 from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...wire.rows import Page, Rows
@@ -172,7 +172,7 @@ class Run:
         connection = self._state.link.connection
         if connection is not None:
             begun = min(self._sender.begun, connection.last_sent)  # a query may have been sent in advance
-            self._state.retry_rule.finished(self._statement, params, monotonic() - begun, rows_changed)
+            self._state.retry_rule.finished(self._statement, params, clock.monotonic() - begun, rows_changed)
 
     def _prepare_retry(self, error: DatabaseError) -> None:
         self._sender.phase = Phase.UNSENT

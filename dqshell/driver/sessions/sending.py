@@ -14,12 +14,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from enum import Enum
 from functools import partial
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import Busy, ConnectionLost, NotSupportedError, ProgrammingError, RowsExpected, RowsYielded
 from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
+from ...system import clock
 from ...system.interrupts import MOMENT
 from ...system.log import Logger
 from ...wire import messages
@@ -101,7 +101,7 @@ class Sender:
         self._has_values_in_text = False
         self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
-        self.begun = monotonic()
+        self.begun = clock.monotonic()
         self._notice = ""  # for after the statement has succeeded
 
     @property

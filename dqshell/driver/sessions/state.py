@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from time import monotonic
 
 from ...errors import Cancelled, DatabaseError, NotSent
+from ...system import clock
 from ...system.interrupts import note
 from ...system.log import Logger
 from ...wire.messages import Cluster, Leader, QuerySql
@@ -99,7 +99,7 @@ class State:
             return
         if not connection.is_valid():
             self.lose(NotSent("the connection was closed", node=connection.address), was_idle=True)
-        elif monotonic() - connection.last_used >= _IDLE:
+        elif clock.monotonic() - connection.last_used >= _IDLE:
             connection.is_checking = True
             try:
                 self._check_after_pause(connection)

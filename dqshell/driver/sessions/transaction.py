@@ -13,11 +13,11 @@ There are two questions, which must not be confused:
 from __future__ import annotations
 
 from enum import Enum, IntEnum, auto
-from time import monotonic
 
 from ...errors import Effect, TransactionLost
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
+from ...system import clock
 
 RUN_AGAIN = "It is safe to run the whole transaction again."
 
@@ -308,7 +308,7 @@ class Transaction:
         control = statement.control
         if control in (BEGIN, SAVEPOINT):
             if self._on(Event.BEGAN):
-                self.began = monotonic()
+                self.began = clock.monotonic()
                 self.lock = Lock.WRITE if statement.takes_write_lock else Lock.NONE
             self._savepoints.append(statement.savepoint if control == SAVEPOINT else None)
         elif control in (COMMIT, ROLLBACK) or self._is_outermost_release(statement):

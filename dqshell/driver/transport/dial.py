@@ -12,12 +12,11 @@ import socket
 from collections.abc import Callable
 from dataclasses import dataclass
 from select import POLLOUT
-from time import monotonic
 from typing import Any
 
 from ...errors import ConfigurationError, InterfaceError, NodeUnreachable, reason_of
+from ...system import clock
 from ...system.deadline import Deadline
-from ...system.interrupts import wait
 from ...system.log import Logger
 from ...system.threads import Inbox
 from .stream import Stream
@@ -142,7 +141,7 @@ def connect(address: str, deadline: float) -> socket.socket:
     cause: OSError | None = None
     for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
         try:
-            sock = _connect_socket(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
+            sock = _connect_socket(family, sockaddr, max((deadline - clock.monotonic()) / left, 0.001))
         except TimeoutError:
             reason = "timed out"
             cause = NotAccepted()
@@ -174,7 +173,7 @@ def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:
         answer = Inbox()
         answer.ask(look_up, 0)
         try:
-            resolved = answer.take(deadline - monotonic()) or "timed out"
+            resolved = answer.take(deadline - clock.monotonic()) or "timed out"
         except OSError as error:  # waiting needs a file descriptor
             resolved = reason_of(error)
     if isinstance(resolved, str):
@@ -192,7 +191,7 @@ def _connect_socket(family: int, sockaddr: Any, timeout: float) -> socket.socket
             if not deadline.pause(0.01):
                 raise TimeoutError
         if code == errno.EINPROGRESS:
-            if not wait(sock.fileno(), POLLOUT, timeout):
+            if not clock.wait(sock.fileno(), POLLOUT, timeout):
                 raise TimeoutError
             code = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if code:

@@ -6,10 +6,10 @@ import socket
 from collections.abc import Callable
 from contextlib import suppress
 from select import POLLIN, POLLOUT, poll
-from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
 
-from ...system.interrupts import raise_if_interrupted, wait
+from ...system import clock
+from ...system.interrupts import raise_if_interrupted
 from .tcp import Tcp
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class Stream:
         """
         if self._asked:
             self._asked = False
-            if self._answers_later and not wait(self._socket.fileno(), POLLIN, timeout, moment):
+            if self._answers_later and not clock.wait(self._socket.fileno(), POLLIN, timeout, moment):
                 raise TimeoutError
         else:
             if self._quickack:
@@ -105,11 +105,11 @@ class Stream:
                 events = self._awaited(error, events)
                 if not events:
                     raise
-            end = end or monotonic() + timeout
-            if not wait(self._socket.fileno(), events, end - monotonic(), moment):
+            end = end or clock.monotonic() + timeout
+            if not clock.wait(self._socket.fileno(), events, end - clock.monotonic(), moment):
                 raise TimeoutError
             if timeout:
-                self.last_wait = monotonic()
+                self.last_wait = clock.monotonic()
 
     def _awaited(self, error: OSError, events: int) -> int:
         """The socket events to wait for after this error; 0 if it is a real error."""

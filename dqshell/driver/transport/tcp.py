@@ -12,9 +12,9 @@ import os
 import socket
 import struct
 from select import POLLOUT
-from time import monotonic
 from typing import NamedTuple
 
+from ...system import clock
 from ...system.interrupts import wait
 
 # The kernel's reasons when it gives a silent peer up.
@@ -116,7 +116,7 @@ class Tcp:
         Returns whether data has moved since the last call, as it does on a slow link. Raises TimeoutError, as the
         kernel would much later, if the peer's machine has acknowledged nothing for `patience` seconds.
         """
-        before, now, time = self._seen, self.counters(), monotonic()
+        before, now, time = self._seen, self.counters(), clock.monotonic()
         self._seen = now
         if before is None:
             self._silent_since = self._acknowledged_at = time

@@ -14,10 +14,9 @@ import ssl
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
-from time import monotonic
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
-from ...system import small_files
+from ...system import clock, small_files
 from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
@@ -55,7 +54,7 @@ class TlsStream(Stream):
 
     def __init__(self, sock: ssl.SSLSocket, address: str, client: Client, deadline: float) -> None:
         super().__init__(sock)
-        self._when_ready(ssl.SSLSocket.do_handshake, sock, POLLIN, deadline - monotonic())
+        self._when_ready(ssl.SSLSocket.do_handshake, sock, POLLIN, deadline - clock.monotonic())
         if client.own:
             self.if_ended = f"It may have rejected our certificate: {client.ours}."
         else:
@@ -235,7 +234,7 @@ class Client:
 
         Raises NodeUnreachable, ConfigurationError.
         """
-        begun = monotonic()
+        begun = clock.monotonic()
         try:
             stream = self._connect(address, deadline)
         except OSError as error:

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from time import monotonic
 
 from ...errors import NoAnswer, NodeUnreachable, reason_of
+from ...system import clock
 from ...system.log import Logger
 from .certificate import visible
 from .dial import Answered, OtherProgram, Rejected
@@ -202,7 +202,7 @@ def _read_body(stream: Stream, length: int, deadline: float) -> bytes:
     """Read as much of the body as arrives. It only improves the error message."""
     data = bytearray()
     buffer = memoryview(bytearray(_LONGEST_BODY))
-    deadline = min(deadline, monotonic() + 1.0)
+    deadline = min(deadline, clock.monotonic() + 1.0)
     try:
         while len(data) < length and (received := stream.receive_into(buffer, _seconds_left(deadline))):
             data += buffer[:received]
@@ -213,7 +213,7 @@ def _read_body(stream: Stream, length: int, deadline: float) -> bytes:
 
 def _seconds_left(deadline: float) -> float:
     """The remaining seconds. Raises TimeoutError, so a server cannot extend the time by sending single bytes."""
-    left = deadline - monotonic()
+    left = deadline - clock.monotonic()
     if left <= 0:
         raise TimeoutError
     return left

@@ -9,12 +9,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from time import monotonic
 from typing import NamedTuple
 
 from ...driver import Value
 from ...errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDone, interrupted
-from ...system.interrupts import sleep
+from ...system import clock
 from ...system.log import Logger
 from ..kine import Kine
 from .declared import ObjectState
@@ -98,7 +97,7 @@ def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Calla
                 limit = max(limit // 2, _LEAST)
             progress(f"written {len(written.done):,} of {total:,}")
             if waiting:
-                sleep(min(took, 1.0))  # Kubernetes' turn
+                clock.sleep(min(took, 1.0))  # Kubernetes' turn
     except Cancelled as cancelled:
         raise _error_for_plan(cancelled.doubt or interrupted(""), written, total) from None
     except Error as error:
@@ -139,9 +138,9 @@ def _write_batch(kine: Kine, batch: Group, written: Written, missing: set[str]) 
     """Write what can be written of a batch. Returns the seconds that its statement took."""
     for _ in range(_ATTEMPTS):
         ready = _prepare(kine, batch, written, missing)
-        begun = monotonic()
+        begun = clock.monotonic()
         if not ready or _insert(kine, ready, written):
-            return monotonic() - begun
+            return clock.monotonic() - begun
     for one in ready:
         _skip(one.step, written.skipped, missing)
     return 0.0

@@ -23,8 +23,6 @@ def simulated(sim, monkeypatch):
     world = SimulatedWorld(sim)
     monkeypatch.setattr("dqshell.driver.routing.network.dial", world.dial)
     monkeypatch.setattr("socket.getaddrinfo", lambda *_, **__: [])  # the nodes have no other names
-    for module in "run", "watch":
-        monkeypatch.setattr(f"dqshell.cluster.maintenance.rolling.{module}.sleep", sim.clock.sleep)
     return world
 
 

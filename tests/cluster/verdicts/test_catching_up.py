@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.readiness import catch_up as module
 from dqshell.cluster.readiness.catch_up import NoTestWrite, has_version, wait_until_caught_up, why_unsafe
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection
@@ -57,7 +56,6 @@ def copies(sim, monkeypatch):
         return makers.pop(0)(version(sim)) if makers else files(page(version(sim)))
 
     monkeypatch.setattr(Connection, "dump", answer)
-    monkeypatch.setattr(module, "monotonic", lambda: sim.clock.elapsed)
     return makers
 
 

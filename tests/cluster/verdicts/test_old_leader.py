@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.leadership import leadership_round, old_leader
+from dqshell.cluster.leadership import old_leader
 from dqshell.driver.node.restart_marker import RestartMark, set_mark, split_weight
 from dqshell.wire import messages
 from tests.cli.conftest import on_sim
@@ -77,7 +77,6 @@ def scene(sim, on_sim, monkeypatch, tmp_path):
     serve = simulated._Stream._serve
     monkeypatch.setattr(simulated._Stream, "_serve", lambda stream, frame: scene.serve(stream, frame, serve))
     monkeypatch.setattr("dqshell.driver.quirks.releases._kind_of", lambda one: (scene.releases[one.address], ""))
-    monkeypatch.setattr(leadership_round, "_PROMPT", 1e6)  # transfers are timed by the real clock
     for variable in "XDG_STATE_HOME", "XDG_CACHE_HOME":
         monkeypatch.setenv(variable, str(tmp_path / "home"))
     return scene

@@ -9,7 +9,6 @@ import pytest
 
 from dqshell.driver import DatabaseConnection, Limits
 from dqshell.driver.routing.cluster_cache import Databases
-from dqshell.driver.sessions import background, idle_timeout
 from dqshell.driver.sessions.other_writers import OtherWriters
 from dqshell.errors import BusySnapshot, DatabaseError, TransactionLost
 from dqshell.wire.messages import Failure
@@ -55,8 +54,6 @@ class Idler:
 def idler(sim, monkeypatch):
     sim.kind = NEWEST
     idler = Idler(sim)
-    monkeypatch.setattr(idle_timeout, "monotonic", sim.clock.monotonic)
-    monkeypatch.setattr(background._watcher, "add", lambda *_, **__: None)
     monkeypatch.setattr(OtherWriters, "watch", lambda others, *_: idler.watched.append(others))
     return idler
 

@@ -50,7 +50,7 @@ def test_it_goes_on_when_the_cluster_has_recovered(sim, monkeypatch, remedy):
         elif sim.clock.elapsed > 5:
             sim.members = [ServerInfo(4, N4, VOTER), *sim.members[1:]]
 
-    monkeypatch.setattr("dqshell.system.deadline.sleep", pause)
+    monkeypatch.setattr("dqshell.system.clock.sleep", pause)
     sim.members.append(ServerInfo(4, N4, 1))
     lose_leader(sim)
     load(sim)

@@ -76,8 +76,7 @@ def test_a_value_that_would_crash_later_readers_is_refused(sim, create):
     assert sim.sqlite.execute("SELECT * FROM u").fetchall() == []
 
 
-def test_an_idle_transaction_never_sees_what_was_written_after_it_gave_up_its_snapshot(sim, monkeypatch):
-    monkeypatch.setattr("dqshell.driver.sessions.idle_timeout.monotonic", sim.clock.monotonic)
+def test_an_idle_transaction_never_sees_what_was_written_after_it_gave_up_its_snapshot(sim):
     session = sim.session("BEGIN", SELECT)
     session.limits.idle = 1
     sim.clock.sleep(1)

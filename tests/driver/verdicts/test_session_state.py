@@ -86,8 +86,7 @@ def test_a_named_server_of_another_cluster_stops_a_write_but_not_a_read(sim, mon
     assert sim.rows == ([] if second == N4 else [1])
 
 
-def test_a_query_that_was_sent_along_costs_no_request_even_after_a_pause(sim, monkeypatch):
-    monkeypatch.setattr("dqshell.driver.quirks.declared_types.monotonic", sim.clock.monotonic)
+def test_a_query_that_was_sent_along_costs_no_request_even_after_a_pause(sim):
     session = sim.session(INSERT)
     following = Statement("SELECT a + 1 FROM t")
     session.run(SELECT, behind=[following])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from threading import Semaphore, Thread, current_thread
 from weakref import WeakSet
@@ -10,8 +9,9 @@ from weakref import WeakSet
 import pytest
 
 from dqshell.driver.node import cut_results
-from dqshell.driver.sessions import background, idle_timeout
+from dqshell.driver.sessions import background
 from dqshell.errors import OperationalError
+from dqshell.system import clock
 
 
 class _EndOfTest(BaseException):
@@ -38,11 +38,12 @@ class Threads:
         self.delay_the_exit |= not daemon
         thread = Thread(target=self._live, args=(function, arguments), daemon=True)
         self.asleep[thread], self._turns[thread] = self._clock.elapsed, Semaphore(0)
+        self._clock.background.add(thread)
         thread.start()
 
     def sleep(self, seconds):
-        if current_thread() not in self.asleep:  # left over from another test
-            time.sleep(seconds)
+        if current_thread() not in self.asleep:
+            self._clock.sleep_uninterrupted(seconds)
             return
         self.asleep[current_thread()] = self._clock.elapsed + seconds
         self._tests_turn.release()
@@ -86,9 +87,7 @@ def threads(sim, monkeypatch):
     threads = Threads(sim.clock)
     for module in background, cut_results:
         monkeypatch.setattr(module, "start_thread", threads.start)
-    for module in background, idle_timeout:
-        monkeypatch.setattr(module, "monotonic", sim.clock.monotonic)
-    monkeypatch.setattr(background, "sleep", threads.sleep)
+    monkeypatch.setattr(clock, "sleep_uninterrupted", threads.sleep)
     # As in a new process:
     monkeypatch.setattr(background, "_watcher", background._Watcher())
     monkeypatch.setattr(background, "_all", WeakSet())

@@ -11,9 +11,9 @@ from typing import IO
 
 from ....driver import Listener
 from ....errors import Error, TimedOut
+from ....system import clock
 from ....system.atomic_file import scratch_file, scratch_space
 from ....system.deadline import Deadline
-from ....system.interrupts import sleep
 
 # Seconds.
 _POLL = 0.02  # between two looks at the process
@@ -46,7 +46,7 @@ def wait_until_ready(
             if is_first:
                 tell = listener.warning if code in _CANNOT_RUN else listener.notice
                 tell(f"waiting until {address} is ready; the command of --ready {failure}")
-            sleep(_PAUSE)
+            clock.sleep(_PAUSE)
     finally:
         listener.waiting("")
     raise TimedOut(
@@ -74,7 +74,7 @@ def _attempt(command: str, variables: Mapping[str, str], deadline: Deadline) -> 
             raise Error(f"cannot run the command of --ready: {error}") from None
         try:
             while process.poll() is None and not deadline.has_passed:
-                sleep(_POLL)
+                clock.sleep(_POLL)
             return process.returncode, _tail(output)
         finally:
             if process.returncode is None:

@@ -9,8 +9,8 @@ from time import time
 from ....driver import Listener, Network
 from ....driver.node.restart_marker import exact_weight, set_weight
 from ....errors import DatabaseError, Error, Refused, TimedOut
+from ....system import clock
 from ....system.deadline import Deadline
-from ....system.interrupts import sleep
 from ....system.log import Logger
 from ...planning.drain_records import DrainRecord
 from ...status.drain_marker import DrainMarker, read_marker
@@ -98,7 +98,7 @@ class Restart:
                 self._listener.waiting(
                     f"{self._turn.address} {what} ({deadline.elapsed:.0f} s of at most {seconds:g} s)"
                 )
-            sleep(_POLL)
+            clock.sleep(_POLL)
         self._listener.waiting("")
 
     def _look(self) -> None:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from time import monotonic
 
 from ....errors import Cancelled, Error, ExitCode, Refused
-from ....system.interrupts import sleep
+from ....system import clock
 from ....system.log import Logger
 from ....wording import counted, joined
 from ...leadership.quorum_check import QuorumCheckStep, is_needed, not_proven, why_impossible
@@ -94,7 +93,7 @@ class RollingRestart:
 
     def _take_turn(self, node: Member, plan: Plan) -> None:
         report = self.reports[node.address]
-        begun = monotonic()
+        begun = clock.monotonic()
         # An application may change any role while the node is down. After an earlier drain, only its record knows the
         # roles.
         if not node.drained:
@@ -112,7 +111,7 @@ class RollingRestart:
         with self._restart(turn, report) as restart:
             self._ask_for(restart, report)
             self._bring_back(restart, turn, report)
-        report.seconds = round(monotonic() - begun, 1)
+        report.seconds = round(clock.monotonic() - begun, 1)
         self._count(turn, report)
 
     def _finish_turn(self, turn: Turn) -> None:
@@ -222,7 +221,7 @@ class RollingRestart:
         final = {Change.DRAINED, *OF_ANSWERING} if plan.next_leaders else {Change.DRAINED}
         if not changes or changes & final or error.exit_code is ExitCode.UNKNOWN or self._replans >= _REPLANS:
             return False
-        sleep(_REBALANCE)
+        clock.sleep(_REBALANCE)
         view = self._admin.survey()
         assert view.leader is not None
         if view.leader.address in plan.next_leaders:

@@ -12,8 +12,8 @@ from enum import Enum
 from ....driver import Connection, Listener, Network
 from ....driver.node.restart_marker import set_weight
 from ....errors import DatabaseError, Refused
+from ....system import clock
 from ....system.deadline import Deadline
-from ....system.interrupts import sleep
 from ...status.drain_marker import DrainMarker, read_marker
 
 _POLL = 0.1  # seconds between two questions to a node that must stay up
@@ -81,7 +81,7 @@ def stays_up(address: str, seconds: float, network: Network, listener: Listener)
         with network.connect(address) as connection:
             while not deadline.has_passed:
                 listener.waiting(f"{address} must stay up for another {deadline.left:.0f} s")
-                sleep(_POLL)
+                clock.sleep(_POLL)
                 connection.describe()
     except DatabaseError:
         return False

@@ -16,8 +16,8 @@ from ....errors import (
     Refused,
     how_to_find_out,
 )
+from ....system import clock
 from ....system.deadline import Deadline
-from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
@@ -103,7 +103,7 @@ class Doubts:
                     raise
                 if isinstance(error, Busy):
                     self._listener.waiting("a transaction is still open, perhaps the one in doubt: waiting for its end")
-                sleep(pause)
+                clock.sleep(pause)
                 pause = min(pause * 2, 0.1)
             else:
                 self._remove(doubt, fate)
@@ -161,7 +161,7 @@ def _settle_by(deadline: Deadline, doubt: Doubt, connection: Connection, reply_t
         except Busy:
             if deadline.has_passed:
                 return None
-            sleep(0.01)
+            clock.sleep(0.01)
         except DatabaseError:
             return None
 

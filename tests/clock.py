@@ -1,0 +1,73 @@
+"""A simulated clock, which takes the place of dqshell/system/clock.py for the whole program."""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import TYPE_CHECKING
+
+from dqshell.system import clock, interrupts
+
+if TYPE_CHECKING:
+    import pytest
+
+_MAX_PAUSES = 20_000
+_MAX_THREAD_WORK_SECONDS = 5.0  # real ones; a thread that takes longer is blocked, for example by a lock of the test
+_POLL_SECONDS = 0.001
+
+
+class Clock:
+    """Time passes only while the program sleeps, or waits in vain. Work takes none, not even in other threads.
+
+    elapsed     the seconds since it was made; a test may add to them
+    pauses      the seconds of each `sleep`
+    background  threads that `wait` does not wait for, because they do not end by themselves
+    """
+
+    def __init__(self) -> None:
+        self.elapsed = 0.0
+        self.pauses: list[float] = []
+        self._test = threading.current_thread()
+        self._left_over = set(threading.enumerate()) - {self._test}  # from other tests; they must not move this clock
+        self.background = {self._test, *self._left_over}
+
+    def install(self, monkeypatch: pytest.MonkeyPatch) -> Clock:
+        for name in "monotonic", "sleep", "sleep_uninterrupted", "wait":
+            monkeypatch.setattr(clock, name, getattr(self, name))
+        return self
+
+    def monotonic(self) -> float:
+        return 1024 + self.elapsed
+
+    def sleep(self, seconds: float) -> None:
+        if threading.current_thread() in self._left_over:
+            time.sleep(seconds)
+            return
+        interrupts.raise_if_interrupted()
+        assert seconds >= 0
+        assert len(self.pauses) < _MAX_PAUSES, "it never gives up"
+        self.pauses.append(seconds)
+        self.elapsed += seconds
+
+    def sleep_uninterrupted(self, seconds: float) -> None:
+        """A thread that looks at something again and again really sleeps. Otherwise it would race the clock forward."""
+        if threading.current_thread() is self._test:
+            self.elapsed += seconds
+        else:
+            self.background.add(threading.current_thread())
+            time.sleep(seconds)
+
+    def wait(self, file: int | None, events: int, seconds: float | None = None, moment: float = 0.0) -> bool:
+        """Let the other threads finish their work. If the file is not ready by then, the time runs out at once."""
+        if seconds is None or threading.current_thread() is not self._test:
+            return interrupts.wait(file, events, seconds, moment)
+        end = time.monotonic() + _MAX_THREAD_WORK_SECONDS
+        while working := set(threading.enumerate()) - self.background:
+            if interrupts.wait(file, events, _POLL_SECONDS, moment):
+                return True
+            if time.monotonic() > end:
+                self.background |= working
+        if interrupts.wait(file, events, 0.0, moment):
+            return True
+        self.elapsed += max(seconds, 0.0)
+        return False
