@@ -54,6 +54,7 @@ def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
         check(nodes, DATABASE)
 
 
+@pytest.mark.timing
 @pytest.mark.servers(since="1.18.3")
 def test_a_large_commit_that_lost_its_leader_is_noticed(nodes: Sandbox) -> None:
     first = leader(nodes)

@@ -95,7 +95,7 @@ def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, obje
 def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lxd, monkeypatch):
     network = Network()
     network.application = applications.by_name("lxd")
-    admin = Administrator(Target(lxd.addresses, network, wait=1.0), Listener(), Policy())
+    admin = Administrator(Target(lxd.addresses, network, wait=0.0), Listener(), Policy())
     _, [node, *_] = admin.members()
     admin.weigh(node, DRAINED_WEIGHT)
     later = "UPDATE nodes SET heartbeat = datetime('now', '+1 minute') WHERE name = ?"
@@ -162,6 +162,7 @@ def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
     assert problem.partition("restart")[0] == Facts("a restore", "again in 20 s")
 
 
+@pytest.mark.timing
 def test_heartbeats_that_stay_away_after_a_restore_are_only_a_warning(lxd, monkeypatch):
     monkeypatch.setattr(readiness, "ROUNDS", 0.0)
     network = Network()

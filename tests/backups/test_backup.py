@@ -126,6 +126,7 @@ def test_a_dump_writes_over_nothing(taken: str, cluster: Sandbox, database: str,
     assert (tmp_path / (database + taken)).read_bytes() == b"mine"
 
 
+@pytest.mark.timing
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("way", ["fin", "rst", "silence"])
 def test_a_copy_that_is_cut_off_leaves_nothing_behind(
@@ -229,6 +230,7 @@ def test_a_backup_under_way_of_writes_is_consistent(cluster: Sandbox, database: 
         writer.join()
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_leader_that_is_cut_off_gives_no_backup_unless_it_is_named(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path
@@ -254,6 +256,7 @@ def test_a_leader_that_is_cut_off_gives_no_backup_unless_it_is_named(
     assert len(rows_of(tmp_path / "copy.db")) == 100
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.parametrize("has_moved", [False, True])
 def test_a_backup_waits_until_voters_answer_again(

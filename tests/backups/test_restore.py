@@ -314,6 +314,7 @@ def test_a_leader_that_dies_leaves_what_was_there_before(
     assert tables(cluster, database) == ["parents", "t"]
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, database: str, tmp_path: Path) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
@@ -331,6 +332,7 @@ def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, da
     assert caught.value.advice.startswith("Either the whole file was restored, or nothing was")
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("largest", "fate"),

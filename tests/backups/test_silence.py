@@ -41,6 +41,7 @@ def scene(fresh_cluster, monkeypatch, tmp_path):
     return play
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.parametrize(("is_large", "code"), [(True, 4), (False, 1)])
 def test_compare_goes_on_only_after_a_small_copy(scene, monkeypatch, is_large, code) -> None:
@@ -50,6 +51,7 @@ def test_compare_goes_on_only_after_a_small_copy(scene, monkeypatch, is_large, c
     assert (done.code, len(asked) == 1) == (code, is_large), done
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.servers(before="1.18.3")
 def test_the_leader_is_not_copied_while_the_check_of_the_name_stalls_a_follower(scene, tmp_path) -> None:

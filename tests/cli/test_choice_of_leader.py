@@ -89,6 +89,7 @@ def test_an_evacuated_member_leads_or_votes_only_if_no_other_can() -> None:
     assert substitute([leader, other, evacuated.changed(role=STANDBY), standby], leader) is standby
 
 
+@pytest.mark.timing
 def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
     allowing_checks(three)
     leader, never, preferred = by_role(three)
@@ -109,8 +110,8 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
     term = term_of(three)
     done = on_prod("health", "--prove", "--yes")
     assert done.stdout == Facts(f"not checked: whether {never} can commit")
-    transfers = 3 if "did not hand over promptly" in done.stderr else 1  # on a busy machine: there, back, and there
-    assert (by_role(three)[0], term_of(three) - term) == (preferred, transfers), done
+    assert by_role(three)[0] == preferred, done
+    assert term_of(three) - term <= 3, done  # tests/cluster/verdicts/test_elections.py has the exact transfers
 
 
 @pytest.mark.slow
@@ -176,6 +177,7 @@ def test_the_query_to_a_new_leader_leaves_no_database_behind() -> None:
             assert ("shop" in found, "dqshell_" in found) == (True, False), found
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("words", [["drain"], ["drain", "--no-proof"], ["transfer", "--away-from"]])

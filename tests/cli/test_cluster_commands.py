@@ -59,6 +59,7 @@ def test_nodes_in_json_has_a_fixed_set_of_keys_for_every_node(fresh_cluster: Clu
     assert rows[dead - 1]["latency_ms"] is None
 
 
+@pytest.mark.timing
 def test_where_one_node_answers_the_way_to_them_is_not_doubted(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(2)
     survivor = leader_of(cluster)
@@ -139,6 +140,7 @@ def test_a_transfer_can_be_tied_to_who_leads_and_only_be_shown(cluster: Sandbox)
     assert leader_of(cluster) != leader
 
 
+@pytest.mark.timing
 def test_a_leader_without_a_majority_is_doubted_and_with_fresh_refused(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(3)
     leader = leader_of(cluster)

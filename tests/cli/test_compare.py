@@ -108,6 +108,7 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     assert f"remove {cluster.directory}" not in stopped.stderr
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_read_only_comparison_writes_no_mark_and_blames_only_a_node_that_keeps_up(
     fresh_cluster: ClusterFactory, database: str
@@ -196,6 +197,7 @@ def test_an_index_and_a_long_value_are_found_too(fresh_cluster: ClusterFactory, 
     assert set(found["places"]) >= {"table books", "index titles"}
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_node_that_is_silent_or_cut_off_does_not_differ(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster()

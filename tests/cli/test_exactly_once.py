@@ -73,6 +73,7 @@ def test_the_question_is_asked_at_a_terminal(cluster: Sandbox, database: str, tm
     assert within("-s", servers, database, ".tables").stdout.split() == [TABLE, "t"]
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.parametrize("fate", [survive, vanish], ids=["applied", "not applied"])
 def test_one_transaction_of_a_script_settles_its_commit_and_is_run_again(
@@ -204,6 +205,7 @@ def left_in_doubt(cluster: Sandbox, words: tuple[str, ...], state: dict[str, str
     return leader, followers
 
 
+@pytest.mark.timing
 def test_what_stays_in_doubt_is_settled_by_a_command(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     words = ("-s", ",".join(cluster.addresses))
@@ -285,6 +287,7 @@ def test_what_is_not_kept_of_the_way_to_a_cluster_has_to_be_typed(tmp_path: Path
     assert "type:" in row["error"]
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_each_cluster_is_reached_as_it_was_when_the_doubt_arose(launcher: list[str], tmp_path: Path) -> None:
     with running_sandbox(3, UNHURRIED_MS, launcher, tls=True) as cluster:

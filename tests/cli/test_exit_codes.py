@@ -10,7 +10,7 @@ from dqshell.driver import Session
 from dqshell.errors import EXIT_CODE_MEANINGS, ExitCode
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import Running, dqshell
-from tests.driver.nodes import leader_of, leads, mend, wait_until
+from tests.driver.nodes import leader_of, mend, named_leader, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE
 
@@ -91,8 +91,8 @@ def test_3_there_is_no_majority(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
     cluster.kill(1)
     cluster.kill(2)
-    wait_until(lambda: not leads(cluster.addresses[2]), "it leads without a majority")
-    done = dqshell("-s", servers(cluster), "--wait", "1.5", "db", "INSERT INTO t VALUES (1)")
+    wait_until(lambda: named_leader(cluster.addresses[2]) == "", "it names a leader without a majority")
+    done = dqshell("-s", servers(cluster), "--wait", "0", "db", "INSERT INTO t VALUES (1)")
     assert done.code == 3
     assert "2 of 3 voters unreachable: no majority" in done.first
     assert done.first.endswith("; not applied")
@@ -130,6 +130,7 @@ def test_0_the_leader_died_between_two_statements_and_only_reads_are_in_doubt(
     assert doubt == Facts("notice", "out of date")
 
 
+@pytest.mark.timing
 def test_5_the_followers_froze_and_nobody_knows_whether_the_write_survives(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=200)  # the leader leads on for 3 s, in which the statement must arrive
     with Running("-s", servers(cluster), "db") as running:

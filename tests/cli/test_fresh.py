@@ -33,6 +33,7 @@ def lonely() -> Iterator[str]:
         yield address
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_script_says_so_once(lonely: str) -> None:
     done = dqshell("-s", lonely, "db", stdin="SELECT * FROM t;\nSELECT 2;\n")
@@ -40,12 +41,14 @@ def test_a_script_says_so_once(lonely: str) -> None:
     assert done.stderr == f"notice: {DOUBT}{lonely} leads\n"
 
 
+@pytest.mark.timing
 def test_with_fresh_it_is_a_failure(lonely: str) -> None:
     done = dqshell("-s", lonely, "--wait", "0.5", "--fresh", "db", "SELECT * FROM t")
     assert (done.code, done.stdout) == (4, "1\n")
     assert done.stderr == f"error: {DOUBT}{lonely} leads\nhint: Run it again.\n"
 
 
+@pytest.mark.timing
 def test_an_export_leaves_the_file_as_it_was(lonely: str, tmp_path: Path) -> None:
     path = tmp_path / "t.csv"
     path.write_text("as it was\n")
@@ -58,6 +61,7 @@ def test_an_export_leaves_the_file_as_it_was(lonely: str, tmp_path: Path) -> Non
     assert path.read_text() == "1\n"
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_the_prompt_says_it_below_the_result_and_does_not_wait(lonely: str, tmp_path: Path) -> None:
     with Terminal("-s", lonely, "db", home=tmp_path) as terminal:

@@ -102,6 +102,7 @@ def test_servers_of_two_clusters_are_a_problem_and_are_not_changed(
         assert f"not done: {leader} and {other} each lead a separate cluster" in done.stderr
 
 
+@pytest.mark.timing
 def test_failures_are_told_one_after_the_other(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     leader = leader_of(cluster)

@@ -26,6 +26,7 @@ from tests.cli.test_shrunk import ODD
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
+from tests.limits import AT_ONCE
 
 pytestmark = pytest.mark.servers(since="1.18.2")
 
@@ -229,7 +230,7 @@ def test_a_small_table_is_exported_beside_a_writer_without_a_copy(node, database
     with Session(node.addresses, fill(node, database, "migrated")) as writer:
         writer.run("BEGIN IMMEDIATE")
         writer.run("UPDATE u SET n = 7")
-        done = run(node, "--statement-timeout", "2", "export", database, "u")
+        done = run(node, "--statement-timeout", str(AT_ONCE), "export", database, "u")
     assert (done.code, done.stdout) == (0, "0\n"), done
 
 
@@ -273,6 +274,7 @@ def test_a_table_that_our_sqlite_cannot_read_comes_from_the_server(node, databas
     assert (done.code, done.stdout, done.stderr) == (0, whole, Facts("warning", "cannot read", "33 MB")), done
 
 
+@pytest.mark.timing
 def test_the_time_limit_holds_for_the_copy(node, database, monkeypatch) -> None:
     ask = Connection.dump
     fill(node, database, "new")

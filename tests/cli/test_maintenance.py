@@ -49,6 +49,7 @@ def roles(cluster: Sandbox) -> list[str]:
     return [row["role"] for row in json.loads(run(cluster, "nodes", "-f", "json").stdout)]
 
 
+@pytest.mark.timing
 def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: ClusterFactory, state: Path) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=1)
     leader = leader_of(cluster, [1, 2, 3])

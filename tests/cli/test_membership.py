@@ -157,6 +157,7 @@ def test_a_node_that_was_in_no_cluster_before_keeps_its_id_to_itself(fresh_clust
     assert (told.code, roles(cluster)[node.address]) == (0, "voter"), told
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
@@ -170,6 +171,7 @@ def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
     assert str(MAY_STILL_ARRIVE) == Facts("1.18.2", "restart the leader")
 
 
+@pytest.mark.timing
 def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_says(
     fresh_cluster: ClusterFactory,
 ) -> None:

@@ -82,6 +82,7 @@ def test_a_lock_is_ended_by_a_restart_as_advised(three):
         assert run(cluster, "health", "--write", "app").code == 0
 
 
+@pytest.mark.timing
 @pytest.mark.servers(since="1.18.3")
 def test_a_leader_with_an_endless_write_is_spared_by_a_check_and_reported_after_a_transfer(three):
     cluster, leader, follower = three

@@ -11,6 +11,7 @@ from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
+from tests.limits import AT_ONCE, LIMIT
 from tests.repl.terminal import Terminal
 
 if TYPE_CHECKING:
@@ -29,7 +30,9 @@ def test_each_event_has_one_command_and_a_slow_one_holds_nothing_up(
     address = cluster.addresses[other - 1]
     heard = tmp_path / "heard"
     heard.touch()
-    command = f'echo "$EVENT $EVENT_NODE" >>{heard}; exec sleep 5'
+    released = tmp_path / "released"
+    held_up = f"for _ in $(seq {LIMIT * 10:.0f}); do [ -e {released} ] || sleep 0.1; done"
+    command = f'echo "$EVENT $EVENT_NODE" >>{heard}; {held_up}; exec sleep 5'
     words = ["-s", ",".join(cluster.addresses), "nodes", "--watch", "0.2", "--exec", command]
     state = {"XDG_STATE_HOME": str(tmp_path)}
 
@@ -45,7 +48,8 @@ def test_each_event_has_one_command_and_a_slow_one_holds_nothing_up(
         begun = time.monotonic()
         cluster.start(other)
         wait_for(lost, back)
-        assert time.monotonic() - begun < 5
+        assert time.monotonic() - begun < AT_ONCE
+        released.touch()
         second = dqshell(*words, **state)
         assert (second.code, "another dqshell" in second.stderr) == (7, True)
     # It was killed. The node is lost meanwhile, and that is told once, by the next two together.

@@ -22,11 +22,10 @@ def test_a_spare_says_to_start_the_only_voter(fresh_cluster: ClusterFactory) -> 
     cluster = fresh_cluster(1, spares=1)
     voter, spare = cluster.addresses
     cluster.kill(1)
-    for words in ["health"], ["nodes"], ["--wait", "0.5", "demo", "SELECT 1"]:
+    for words in ["health"], ["nodes"], ["--wait", "0", "demo", "SELECT 1"]:
         done = within("-s", f"{spare},{voter}", *words)
         assert done.code == 3
-        if f"{spare}: has not answered" not in done.stderr:  # on a busy machine
-            assert done.stdout + done.stderr == Facts(f"{spare} has no data", "backup"), done
+        assert done.stdout + done.stderr == Facts(f"{spare} has no data", "backup"), done
     assert within("-s", f"{spare},{voter}", "health").stdout == Facts(f"start {voter}")
 
 

@@ -165,6 +165,7 @@ def test_a_time_limit_names_the_node_if_the_query_goes_on(node: Sandbox, columns
     assert ("4 KB" in done.stderr) is not is_small
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("begin", ["", "BEGIN; INSERT INTO t VALUES (0, '');"])
 def test_queries_behind_a_failed_one_leave_nothing(node: Sandbox, begin: str) -> None:
     address = node.addresses[0]
@@ -285,6 +286,7 @@ connection.execute("DELETE FROM t")"""
     assert within("-s", node.addresses[0], "d", "SELECT count(*) FROM t").stdout == f"{ROWS}\n"
 
 
+@pytest.mark.timing
 def test_a_result_that_flows_for_longer_than_wait_is_not_given_up(node: Sandbox) -> None:
     with Running("-s", node.addresses[0], "--wait", "0.7", "d", lasting(2.5)) as running:
         running.stdout.readline()

@@ -84,7 +84,7 @@ def test_without_a_majority_the_advised_recovery_works(broken: Sandbox) -> None:
     first = broken.addresses[0]
     recover = f"recover --keep {first} DATA_DIR"
     broken.start(1)
-    for words in (["health"], ["nodes"], ["--wait", "1", "demo", "INSERT INTO t VALUES (3)"]):
+    for words in (["health"], ["nodes"], ["--wait", "0", "demo", "INSERT INTO t VALUES (3)"]):
         done = within("-s", ",".join(broken.addresses), *words)
         assert done.stdout + done.stderr == Facts("lost for good", f"stop {first}", f"`dqshell {recover}`")
     broken.stop(1)

@@ -7,6 +7,8 @@ from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING
 
+import pytest
+
 from dqshell.cli.main import run
 from dqshell.errors import ExitCode, Interrupted
 from dqshell.monitoring.report import Report
@@ -70,6 +72,7 @@ def test_anonymous_hides_former_members(fresh_cluster: ClusterFactory) -> None:
     assert f"ADDRESS:{spare.partition(':')[2]}: spare -> no member" in done.stdout
 
 
+@pytest.mark.timing
 def test_it_is_quick_and_says_what_is_missing(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)

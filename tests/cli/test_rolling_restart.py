@@ -73,22 +73,19 @@ def states(done: Finished) -> list[str]:
     return [row["state"] for row in json.loads(done.stdout)]
 
 
-def slow_handovers(done: Finished) -> int:
-    """On a busy machine, a quorum check may announce one more transfer."""
-    return done.stderr.count("did not hand over promptly")
-
-
 def do_nothing(*_: object) -> None:
     pass
 
 
+# `most` holds even if each handover is slow. tests/cluster/verdicts/test_elections.py has the exact counts.
+@pytest.mark.timing
 @pytest.mark.parametrize(
     ("voters", "standbys", "options", "most"),
     [
-        (3, 0, [], 4),
+        (3, 0, [], 6),
         pytest.param(3, 0, ["--no-proof"], 1, marks=slow),
         pytest.param(3, 2, [], 1, marks=slow),
-        pytest.param(5, 0, [], 6, marks=slow),
+        pytest.param(5, 0, [], 10, marks=slow),
         pytest.param(5, 0, ["--no-proof"], 1, marks=slow),
         pytest.param(2, 0, [], 1, marks=slow),
     ],
@@ -118,7 +115,7 @@ def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
     assert [(row["node"], row["state"], row["exit_code"]) for row in rows] == [(one, "done", 255) for one in site.asked]
     assert sorted(site.asked) == cluster.addresses
     assert "going down" in done.stderr, "the output of the command"
-    assert term_of(cluster) - term <= most + slow_handovers(done), done
+    assert term_of(cluster) - term <= most, done
     assert site.roles_and_weights() == before
     assert list(tmp_path.rglob("*.json")) == []
     assert site.run("shop", "SELECT name FROM sqlite_master").stdout == "t\n"
@@ -176,6 +173,7 @@ def test_without_a_command_it_asks_the_person(site: Site) -> None:
         assert running.finish().code == 0
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_machine_that_is_slow_to_go_down_is_waited_for_and_not_told_again(site: Site) -> None:
     site.reboot = do_nothing
@@ -194,6 +192,7 @@ def test_a_machine_that_is_slow_to_go_down_is_waited_for_and_not_told_again(site
     assert (done.code, states(done), sorted(site.asked)) == (0, ["done"] * 3, site.cluster.addresses), done
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_machine_that_does_not_come_back_stops_it(site: Site) -> None:
     site.reboot = lambda address, _: site.cluster.kill(site.number(address))
@@ -212,6 +211,7 @@ def test_a_command_that_has_failed_runs_again_with_a_warning(site: Site) -> None
     assert (done.code, done.stderr, site.asked) == (0, Facts("warning", node, "trying again"), [node]), done
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.parametrize("ending", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=slow)])
 def test_an_interrupted_run_goes_on_and_restarts_no_node_twice(site: Site, ending: int) -> None:
@@ -228,7 +228,7 @@ def test_an_interrupted_run_goes_on_and_restarts_no_node_twice(site: Site, endin
     done = site.roll("-f", "json")
     assert (done.code, states(done)) == (0, ["done earlier", "done", "done"]), done
     assert sorted(site.asked) == site.cluster.addresses
-    assert term_of(site.cluster) - term <= 4 + slow_handovers(first) + slow_handovers(done)
+    assert term_of(site.cluster) - term <= 6, "even if each handover is slow"
 
 
 @slow

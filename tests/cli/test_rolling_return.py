@@ -141,6 +141,7 @@ def test_the_advice_of_undrain_on_another_machine_leaves_three_voters(fresh_clus
     assert sorted(site.roles_and_weights()) == [("stand-by", 0), *[("voter", 0)] * 3]
 
 
+@pytest.mark.timing
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("command", ["transfer --away-from", "drain --no-proof", "remove --no-proof"])
 def test_every_handover_lets_a_running_write_end(site, command):

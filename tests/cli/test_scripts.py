@@ -156,6 +156,7 @@ def test_a_leader_that_dies_takes_the_one_transaction_along(fresh_cluster: Clust
     assert within("-s", servers, "db", "SELECT count(*) FROM t").stdout == "0\n"
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_where_nobody_confirms_the_one_commit_it_is_unknown(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=200)  # the leader leads on for 3 s, in which the COMMIT must arrive

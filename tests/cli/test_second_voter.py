@@ -35,6 +35,7 @@ def check_each_voter(cluster, sql, row):
         assert query(cluster, sql) == [row]
 
 
+@pytest.mark.timing
 @pytest.mark.servers(before="1.18.3")
 @pytest.mark.parametrize(
     "sql",

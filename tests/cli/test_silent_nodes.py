@@ -39,6 +39,7 @@ def restart_and_write(cluster: Sandbox, *numbers: int) -> None:
     assert done.code == 0, done
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_frozen_voters_come_back_by_the_advised_restart(fresh_cluster) -> None:
     cluster = fresh_cluster(3, UNHURRIED_MS)
@@ -60,6 +61,7 @@ def test_frozen_voters_come_back_by_the_advised_restart(fresh_cluster) -> None:
     restart_and_write(cluster, first)
 
 
+@pytest.mark.timing
 @pytest.mark.servers(before="1.18.3")
 def test_a_node_with_a_runaway_query_comes_back_by_the_advised_restart(fresh_cluster) -> None:
     cluster = fresh_cluster(1)
@@ -74,6 +76,7 @@ def test_a_node_with_a_runaway_query_comes_back_by_the_advised_restart(fresh_clu
         restart_and_write(cluster, 1)
 
 
+@pytest.mark.timing
 def test_a_frozen_node_is_recognised_through_tls(launcher) -> None:
     with running_sandbox(1, UNHURRIED_MS, launcher, tls=True) as cluster:
         cluster.pause(1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 from typing import TYPE_CHECKING
 
@@ -159,14 +160,19 @@ def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database:
         _, stderr = process.communicate(timeout=LIMIT)
         assert (process.returncode, stderr) == (-13, b"")
     for arguments in (["nodes"], ["sql", "--help"], [database, ".help"]):
-        shell = subprocess.run(
-            ["bash", "-c", 'set -o pipefail; "$@" | true', "bash", *command("-s", servers, *arguments)],
-            capture_output=True,
-            env=surroundings(),
-            check=False,
-        )
-        assert shell.returncode in (0, 1, 141)
-        assert shell.stderr == b""
+        reader, writer = os.pipe()
+        os.close(reader)  # before the program starts, so that its first write fails
+        with open(writer, "wb") as output:
+            done = subprocess.run(
+                command("-s", servers, *arguments),
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.PIPE,
+                env=surroundings(),
+                check=False,
+                timeout=LIMIT,
+            )
+        assert (done.returncode, done.stderr) == (-13, b""), arguments
 
 
 def test_an_output_that_is_full_is_an_error_and_not_silence(servers: str, database: str) -> None:

@@ -146,6 +146,7 @@ def test_an_answer_that_was_lost_is_looked_for_in_the_cluster_and_found(fresh_cl
     assert notices.heard[1] == f"it took effect: make {cluster.addresses[3]} a stand-by"
 
 
+@pytest.mark.timing
 def test_a_change_that_was_lost_for_good_is_found_missing_and_ordered_again(fresh_cluster: ClusterFactory) -> None:
     """As above; but the followers die with what they have not read, and elect one of themselves."""
     cluster = fresh_cluster(spares=1)
@@ -355,6 +356,7 @@ def test_of_two_operators_at_the_same_time_both_get_what_they_want(fresh_cluster
     assert roles(cluster)[3:] == ["voter", "stand-by"]
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_a_voter_that_hangs_is_given_up_in_time_and_may_still_catch_up(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
@@ -391,6 +393,7 @@ def test_who_cannot_get_the_data_may_have_a_limit(
     assert ("500 MiB" in caught.value.advice) == kind.may(REFUSES_LARGE_MESSAGES)
 
 
+@pytest.mark.timing
 def test_a_change_that_took_longer_than_allowed_is_not_denied(fresh_cluster: ClusterFactory) -> None:
     """As that of a spare that had much to catch up with: the leader says so when the time is over."""
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
@@ -459,6 +462,7 @@ def test_a_node_that_somebody_removes_meanwhile_is_not_waited_for(fresh_cluster:
             wait_until_followed(node.address, Target(addresses, Network(STEP), LIMIT), Notices())
 
 
+@pytest.mark.timing
 def test_a_change_that_the_next_leader_lacks_is_ordered_once_more(fresh_cluster: ClusterFactory) -> None:
     """Somebody moves the leadership as soon as the change is confirmed, to a node that has not stored it yet."""
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
@@ -506,6 +510,7 @@ def led_by_one_that_lacks_a_voter(cluster: Sandbox) -> str:
     return cluster.addresses[leader - 1]
 
 
+@pytest.mark.timing
 def test_a_leader_that_lacks_a_change_gets_no_other_one(fresh_cluster: ClusterFactory) -> None:
     """It would undo the first for all nodes."""
     cluster = fresh_cluster(spares=2, latency_ms=UNHURRIED_MS)
@@ -518,6 +523,7 @@ def test_a_leader_that_lacks_a_change_gets_no_other_one(fresh_cluster: ClusterFa
     assert roles(cluster)[3:] == ["voter", "stand-by"]
 
 
+@pytest.mark.timing
 def test_a_node_that_lists_other_members_than_its_leader_is_not_back(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
     address = led_by_one_that_lacks_a_voter(cluster)

@@ -323,6 +323,7 @@ def test_a_target_that_was_demoted_meanwhile_is_refused_and_somebody_else_does_w
     assert leads(leader)
 
 
+@pytest.mark.timing
 def test_a_target_that_is_behind_learns_who_the_members_are_before_it_leads(fresh_cluster: ClusterFactory) -> None:
     """Or else (libraft before 0.18) it may lead without the last change, and nobody ever tells it."""
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
@@ -405,6 +406,7 @@ def test_where_the_leader_dies_before_the_order_it_is_named_and_nobody_counts_th
     assert heard.heard[0] == f"{planned.leader.address}: cannot connect: connection refused; trying again"
 
 
+@pytest.mark.timing
 def test_a_leader_that_freezes_with_the_order_does_not_keep_the_leadership_from_its_target(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -439,7 +441,8 @@ def test_a_leader_that_freezes_with_the_order_does_not_keep_the_leadership_from_
 
 
 def test_voters_that_come_to_no_end_are_given_up(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    """tests/cluster/verdicts/test_elections.py has the other ways in which a transfer can fail."""
+    cluster = fresh_cluster(latency_ms=1000)  # without followers, the leader leads on for 15 s
     planned = plan(look(cluster.addresses), None)
     followers = [node.address for node in planned.view.nodes if node is not planned.leader]
     numbers = [cluster.addresses.index(address) + 1 for address in followers]
@@ -449,7 +452,8 @@ def test_voters_that_come_to_no_end_are_given_up(fresh_cluster: ClusterFactory) 
             cluster.pause(number)
     with pytest.raises(Error) as caught:
         carry_out(planned, wait=0.5)
-    assert caught.value.exit_code in (ExitCode.TIMED_OUT, ExitCode.UNKNOWN, ExitCode.NOT_APPLIED)
+    assert caught.value.exit_code is ExitCode.UNKNOWN
+    assert caught.value.message == Facts(planned.leader.address, "did not say that it would transfer")
 
 
 def test_who_leads_may_be_expected(cluster: Sandbox) -> None:
@@ -472,6 +476,7 @@ def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_not
         plan(look(cluster.addresses), here, away_from=here)
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 def test_where_the_transfer_fails_the_next_voter_is_tried(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)

@@ -107,7 +107,7 @@ def test_an_outage_at_the_prompt_gets_one_message(fresh_cluster: ClusterFactory,
     cluster = fresh_cluster(1)
     output = console()
     news: list[str] = []
-    with Session(cluster.addresses, "db", listener=output, limits=Limits(wait=1.0), create=True) as session:
+    with Session(cluster.addresses, "db", listener=output, limits=Limits(wait=0.0), create=True) as session:
         keeper = SessionKeeper(lambda: session, news.append)
         session.connect()
         cluster.kill(1)

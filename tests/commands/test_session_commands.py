@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
-from dqshell.driver import Limits, Session
+from dqshell.driver import Session
 from dqshell.system import interrupts
 from dqshell.system.shell_command import GIVEN
 from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.interrupt import listening
+from tests.limits import AT_ONCE, LIMIT
 from tests.memory import console, said
 
 if TYPE_CHECKING:
@@ -67,9 +68,10 @@ def test_timeout_is_how_long_another_writer_is_waited_for(shell: Shell) -> None:
     with shell.interpreter.session.elsewhere(shell.interpreter.session.database) as other:
         shell.run("CREATE TABLE t (a);")
         other.run("BEGIN IMMEDIATE")
+        shell.interpreter.session.limits.busy = LIMIT
         begun = time.monotonic()
         shell.run(".timeout 10\nINSERT INTO t VALUES (1);")
-        assert time.monotonic() - begun < Limits().busy
+        assert time.monotonic() - begun < AT_ONCE
     assert "database is locked" in shell.errors
     shell.run(".timeout soon")
     assert "'soon': expected milliseconds" in shell.errors

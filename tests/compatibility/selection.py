@@ -15,7 +15,7 @@ _LEFT_OUT = re.compile(
     r"|.*/test_(imports|package|pyz|units)\.py"  # how the release was built
 )
 _INCIDENTAL = re.compile(
-    r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$|@pytest\.mark\.(slow|sampled|thorough)"
+    r"from dqshell\.(?!driver|errors|sqlalchemy)|import pytest$|@pytest\.mark\.(slow|sampled|thorough|timing)"
 )
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _UNFIT = "replaces a part of the program, or waits for the words of a message"

@@ -63,7 +63,7 @@ def test_writes_go_on_while_the_only_named_server_is_down(
 ) -> None:
     cluster = fresh_cluster(3)
     named = cluster.addresses[0]
-    network, notices = Network(2.0), Notices()
+    network, notices = Network(), Notices()
     network.remembered = Remembered(str(tmp_path / "members"))
 
     def write() -> None:

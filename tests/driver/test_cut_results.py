@@ -83,6 +83,7 @@ def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
         writer.close()
 
 
+@pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
 def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: ClusterFactory) -> None:

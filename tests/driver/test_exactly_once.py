@@ -98,6 +98,7 @@ def begun(
     return session
 
 
+@pytest.mark.timing
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("way", [AUTOCOMMIT, COMMIT, RELEASE], ids=["autocommit", "commit", "release"])
 @pytest.mark.parametrize("fate", [survive, vanish])
@@ -156,6 +157,7 @@ def test_what_reaches_a_deposed_leader_late_is_not_applied_twice(
     assert rows_by_number(nodes, database) == {3: 1} | ({2: 1} if way is AUTOCOMMIT else {})
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("way", [AUTOCOMMIT, COMMIT], ids=["autocommit", "commit"])
 @pytest.mark.usefixtures("trusting")
 def test_what_reaches_the_same_leader_late_is_applied_once(
@@ -231,6 +233,7 @@ def test_of_a_transaction_that_only_read_nothing_is_unknown(cluster: Sandbox, da
     assert rows_by_number(cluster, database) == {2: 1}
 
 
+@pytest.mark.timing
 def test_without_a_leader_it_stays_unknown_until_a_later_session_settles_it(
     nodes: Sandbox, database: str, tmp_path: Path
 ) -> None:

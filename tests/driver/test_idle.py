@@ -53,6 +53,7 @@ def wait_for_rollback(notices: Notices, times: int = 1) -> None:
     wait_until(lambda: notices.heard.count(Facts("was rolled back")) >= times, "it was not rolled back")
 
 
+@pytest.mark.timing
 def test_a_reader_notices_nothing_if_nobody_has_written(session: Session, other: Session, notices: Notices) -> None:
     session.run("BEGIN")
     session.run('SAVEPOINT "a ""b"')
@@ -67,6 +68,7 @@ def test_a_reader_notices_nothing_if_nobody_has_written(session: Session, other:
     assert other.run("SELECT n FROM t").fetchall() == [(1,), (3,)]
 
 
+@pytest.mark.timing
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("when", ["before the limit", "after it"])
 @pytest.mark.parametrize(("sql", "error"), [("SELECT n FROM t", TransactionLost), ("UPDATE t SET n = 9", BusySnapshot)])
@@ -87,6 +89,7 @@ def test_a_reader_cannot_go_on_if_somebody_has_written(
     assert session.run("SELECT n FROM t").fetchall() == [(2,)]
 
 
+@pytest.mark.timing
 def test_a_reader_can_commit_although_somebody_has_written(session: Session, other: Session, notices: Notices) -> None:
     session.run("BEGIN")
     session.run("SELECT n FROM t")
@@ -97,6 +100,7 @@ def test_a_reader_can_commit_although_somebody_has_written(session: Session, oth
     assert session.run("SELECT n FROM t").fetchall() == [(2,)]
 
 
+@pytest.mark.timing
 def test_a_writer_is_rolled_back_and_others_can_write(session: Session, other: Session, notices: Notices) -> None:
     session.run("BEGIN")
     session.run("UPDATE t SET n = 9")
@@ -247,6 +251,7 @@ def test_each_process_has_one_watch_for_each_database(fresh_cluster: ClusterFact
     assert printed.split() == ["1", "2", "1", "True"]
 
 
+@pytest.mark.timing
 def test_a_reader_begins_again_while_another_has_the_lock(session: Session, other: Session, notices: Notices) -> None:
     other.run("BEGIN IMMEDIATE")
     session.run("BEGIN")

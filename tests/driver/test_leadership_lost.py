@@ -51,6 +51,7 @@ def vanish(cluster: Sandbox, leader: int, followers: list[int]) -> None:
     cluster.resume(leader)
 
 
+@pytest.mark.timing
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("name", WRITES)
 @pytest.mark.parametrize(("fate", "rows"), [(survive, 1), (vanish, 0)])

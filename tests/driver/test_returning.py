@@ -28,7 +28,7 @@ def session_with(pages: list[bytes]) -> Iterator[Session]:
     """On a leader that answers a query with these pages, and ends the connection if the last of them is missing."""
     node = Pretender()
     node.pages = pages
-    limits = Limits(step=LIMIT, wait=0.5)
+    limits = Limits(step=LIMIT, wait=0.0)
     with pretending(node), Session([node.address], "d", limits=limits, unsafe=True, create=True) as session:
         yield session
 

@@ -169,6 +169,7 @@ def test_a_statement_whose_leader_goes_is_not_run_again_without_its_temporary_ta
         assert numbers(session) == [1]
 
 
+@pytest.mark.timing
 def test_a_temporary_table_that_was_lost_while_it_was_made_is_missed_too(
     fresh_cluster: ClusterFactory, trusting: None
 ) -> None:
@@ -205,8 +206,9 @@ def test_a_temporary_table_that_took_too_long_is_missed_and_may_be_tried_again(
     fresh_cluster: ClusterFactory, trusting: None
 ) -> None:
     cluster = fresh_cluster()  # whose leader goes on with it
-    with Session(cluster.addresses, "db", limits=Limits(statement=0.2, wait=0.1)) as session:
+    with Session(cluster.addresses, "db", limits=Limits(wait=0.1)) as session:
         session.run("CREATE TABLE t (n)")
+        session.limits.statement = 0.2
         slow = f"CREATE TEMP TABLE t AS {ENDLESS}"
         for sql, error in ((slow, TimedOut), ("INSERT INTO t VALUES (1)", NotApplied), (slow, Error)):
             with pytest.raises(error):
@@ -231,6 +233,7 @@ def test_what_was_gone_before_the_connection_is_not_missed(session: Session, sta
     session.run("INSERT INTO t VALUES (1)")
 
 
+@pytest.mark.timing
 @pytest.mark.usefixtures("trusting")
 def test_a_node_that_falls_silent_behind_its_answer_keeps_nobody_waiting(cluster: Sandbox, database: str) -> None:
     with (
@@ -353,9 +356,10 @@ class Impatient(Notices):
 def test_ctrl_c_on_a_write_leaves_its_outcome_unknown(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster(1)
     user = Impatient()
-    with Session(cluster.addresses, database, limits=Limits(step=0.1), listener=user) as session:
+    with Session(cluster.addresses, database, listener=user) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         session.run("DELETE FROM t")  # before the first change, the server is asked for its version
+        session.limits.step = 0.1
         cluster.pause(1)
         user.if_asked = True
         with pytest.raises(Abandoned) as caught:
@@ -373,10 +377,11 @@ def test_ctrl_c_in_a_transaction_ends_it(
 ) -> None:
     cluster = fresh_cluster(1)
     user = Impatient()
-    with Session(cluster.addresses, database, limits=Limits(step=0.1), listener=user) as session:
+    with Session(cluster.addresses, database, listener=user) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         session.run("BEGIN")
         session.run("INSERT INTO t VALUES (1)")
+        session.limits.step = 0.1
         cluster.pause(1)
         user.if_asked = True
         with pytest.raises((Abandoned, Interrupted)) as caught:

@@ -17,7 +17,7 @@ from dqshell.errors import DatabaseError, Error, NotApplied, Outdated
 from dqshell.wire.messages import Server
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, running_sandbox
 from tests.driver.islands import can_be_had, running
-from tests.limits import LIMIT
+from tests.limits import AT_ONCE, LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -71,16 +71,18 @@ def test_one_node_alone_confirms_itself() -> None:
         assert session.doubt() == ""
 
 
-def test_with_one_follower_frozen_the_other_one_does(unhurried: Sandbox, session: Session) -> None:
-    session.run("SELECT * FROM t").fetchall()
-    follower = next(address for address in unhurried.addresses if address != session.node)
-    unhurried.pause(number(unhurried, follower))
-    try:
-        begun = time.monotonic()
-        assert session.doubt() == ""
-        assert time.monotonic() - begun < 1.0
-    finally:
-        unhurried.resume(number(unhurried, follower))
+@pytest.mark.usefixtures("session")  # for its table
+def test_with_one_follower_frozen_the_other_one_does(unhurried: Sandbox) -> None:
+    with Session(unhurried.addresses, "demo", limits=Limits(step=LIMIT)) as session:
+        session.run("SELECT * FROM t").fetchall()
+        follower = next(address for address in unhurried.addresses if address != session.node)
+        unhurried.pause(number(unhurried, follower))
+        try:
+            begun = time.monotonic()
+            assert session.doubt(LIMIT) == ""
+            assert time.monotonic() - begun < AT_ONCE
+        finally:
+            unhurried.resume(number(unhurried, follower))
 
 
 def test_the_connection_to_a_voter_that_was_restarted_is_closed() -> None:
@@ -94,6 +96,7 @@ def test_the_connection_to_a_voter_that_was_restarted_is_closed() -> None:
         assert kept.closed
 
 
+@pytest.mark.timing
 def test_with_all_followers_frozen_nobody_does(unhurried: Sandbox, session: Session) -> None:
     session.run("SELECT * FROM t").fetchall()
     node = session.node

@@ -49,6 +49,7 @@ def stranger(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     return str(path)
 
 
+@pytest.mark.timing
 @pytest.mark.sampled(2)
 @pytest.mark.thorough
 @pytest.mark.parametrize(

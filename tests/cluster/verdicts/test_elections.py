@@ -1,0 +1,123 @@
+"""Exactly how often commands move the leadership, and when they give up, on the simulated clock.
+
+On real nodes, both depend on the speed of the machine. So the tests there check only upper limits.
+"""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from dqshell.driver import STANDBY, VOTER
+from dqshell.errors import Cancelled
+from dqshell.wire import messages
+from tests.cli.program import within
+from tests.cluster.approval import worlds
+from tests.cluster.approval.conftest import own_state, simulated
+from tests.cluster.approval.person import answer_yes
+from tests.facts import Facts
+
+__all__ = ["own_state", "simulated"]
+
+SLOW_HANDOVER_SECONDS = 0.6
+
+
+def with_members(world, voters, standbys=0):
+    for at, letter in enumerate("ABCDE"):
+        if at < voters + standbys:
+            world.assign(letter, VOTER if at < voters else STANDBY)
+        else:
+            world.remove(letter)
+
+
+def note_transfers(world, seconds=0.0):
+    """Returns a list that gets the id of each node that is to lead. Each handover takes `seconds`."""
+    transfers = []
+
+    def note(request):
+        if isinstance(request, messages.Transfer):
+            transfers.append(request.id)
+            world.sim.clock.elapsed += seconds
+
+    world.before_request = note
+    return transfers
+
+
+@pytest.mark.parametrize(
+    ("voters", "standbys", "option", "seconds", "count"),
+    [
+        (3, 0, "", 0.0, 3),
+        (3, 0, "", SLOW_HANDOVER_SECONDS, 6),
+        (3, 0, "--no-proof", SLOW_HANDOVER_SECONDS, 1),
+        (3, 2, "", SLOW_HANDOVER_SECONDS, 1),
+        (5, 0, "", 0.0, 5),
+        (5, 0, "", SLOW_HANDOVER_SECONDS, 10),
+        (5, 0, "--no-proof", SLOW_HANDOVER_SECONDS, 1),
+        (2, 0, "", SLOW_HANDOVER_SECONDS, 1),
+    ],
+)
+def test_the_transfers_of_a_rolling_restart(simulated, voters, standbys, option, seconds, count):
+    with_members(simulated, voters, standbys)
+    transfers = note_transfers(simulated, seconds)
+    talk = answer_yes(simulated, f"rolling-restart --yes --stable 0 {option}")
+    assert (talk.code, talk.said) == (0, Facts(f"restarted {voters + standbys} nodes"))
+    assert len(transfers) == count
+
+
+@pytest.mark.parametrize(("seconds", "count"), [(0.0, 3), (SLOW_HANDOVER_SECONDS, 6)])
+def test_the_transfers_of_a_rolling_restart_that_is_interrupted_and_goes_on(simulated, seconds, count):
+    with_members(simulated, 3)
+    transfers = note_transfers(simulated, seconds)
+    restarts = []
+
+    def interrupt_the_second_restart(text):
+        if "has restarted; waiting" in text:
+            restarts.append(text)
+            if len(restarts) == 2:
+                raise Cancelled("interrupted")
+
+    first = answer_yes(simulated, "rolling-restart --yes --stable 0", on_text=interrupt_the_second_restart)
+    second = answer_yes(simulated, "rolling-restart --yes --stable 0")
+    assert (first.code, second.code, second.said.count("now. dqshell continues")) == (130, 0, 1)
+    assert len(transfers) == count
+
+
+@pytest.mark.parametrize(("seconds", "leaders"), [(0.0, "C"), (SLOW_HANDOVER_SECONDS, "CAC")])
+def test_a_quorum_check_ends_on_the_preferred_leader_and_spares_one_that_must_never_lead(
+    simulated, tmp_path, seconds, leaders
+):
+    with_members(simulated, 3)
+    first, never, preferred = (simulated.addresses[letter] for letter in "ABC")
+    config = tmp_path / "config.toml"
+    config.write_text(
+        f"[clusters.prod]\nservers = {json.dumps([first, never, preferred])}\n"
+        f'preferred_leaders = ["{preferred}"]\nnever_lead = ["{never}"]\n'
+    )
+    transfers = note_transfers(simulated, seconds)
+    done = within("-C", "prod", "health", "--prove", "--yes", DQSHELL_CONFIG=str(config))
+    assert transfers == [simulated.id_of(letter) for letter in leaders], done
+
+
+def test_a_transfer_that_no_voter_confirms_times_out_after_the_wait(simulated, monkeypatch):
+    def accept_and_lose_the_followers(*_):
+        simulated.kill("B")
+        simulated.kill("C")
+
+    monkeypatch.setattr(worlds._Administered, "_administer", accept_and_lose_the_followers)
+    talk = answer_yes(simulated, "transfer B --yes --wait 0.5")
+    assert (talk.code, talk.said) == (124, Facts("after 0.5 s", "have not confirmed that <B> leads"))
+    assert simulated.sim.clock.elapsed == pytest.approx(0.5)
+
+
+def test_a_transfer_that_the_leader_gives_up_has_an_unknown_outcome_after_the_wait(simulated):
+    simulated.before_request = lambda _: (simulated.kill("B"), simulated.kill("C"))
+    talk = answer_yes(simulated, "transfer B --yes --wait 0.5")
+    assert (talk.code, talk.said) == (5, Facts("<A> did not transfer the leadership"))
+    assert simulated.sim.clock.elapsed == pytest.approx(0.5)
+
+
+def test_a_transfer_is_not_applied_if_the_node_leads_no_longer(simulated):
+    simulated.before_request = lambda _: simulated.sim.depose()
+    talk = answer_yes(simulated, "transfer C --yes --expect-leader A")
+    assert (talk.code, simulated.leader()) == (4, "B"), talk
