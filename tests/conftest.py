@@ -72,11 +72,11 @@ def pytest_collection_finish() -> None:
     gc.enable()
 
 
-# Elections after 0.6 s instead of 3. Lower still, and a busy machine loses leaders for no reason.
+# Elections take 0.6 s instead of 3 s. With a lower value, a busy machine would cause elections by itself.
 LATENCY_MS = 40
-# Nothing dies in the cluster that all tests share, so that a quick election is worth nothing there.
+# Elections take 4.5 s. No node is killed in the cluster that all tests share, so it needs no quick election.
 STEADY_LATENCY_MS = 300
-# Who plans something and then does it finds the same leader, and one without followers leads on for 1.5 s.
+# Elections take 1.5 s, so the leader stays the same during a test. One that loses its followers steps down after 1.5 s.
 UNHURRIED_MS = 100
 
 

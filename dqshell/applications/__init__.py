@@ -1,7 +1,7 @@
-"""Know the applications that keep their data in dqlite: their files, their tables, and their own commands.
+"""Describe the applications that keep their data in dqlite: their files, their tables, and their own commands.
 
-`application` has the class, and each other module one family. Nothing outside this package asks for an application's
-name: it finds the application with a function below, and asks that. Nothing here talks to a node.
+`application` has the base class, and each family of applications has a module. Nothing outside this package asks for an
+application's name: it finds the application with a function below, and asks that. Nothing here talks to a node.
 """
 
 from __future__ import annotations

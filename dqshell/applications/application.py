@@ -1,4 +1,4 @@
-"""Define what dqshell may ask about an application. The answers here are those for a program that we do not know."""
+"""Define the base class of applications. Its methods give the defaults, which suit an unknown application."""
 
 from __future__ import annotations
 

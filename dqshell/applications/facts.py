@@ -1,4 +1,4 @@
-"""Describe what applications tell the rest of dqshell, and what they are told."""
+"""Define the data classes that pass between the applications and the rest of dqshell."""
 
 from __future__ import annotations
 

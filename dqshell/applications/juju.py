@@ -1,4 +1,4 @@
-"""Know a controller of Juju (internal/database, domain/schema).
+"""Support the controller of Juju (see its source: internal/database, domain/schema).
 
 It has the database `controller`, and one for each model, whose name is the model's UUID. Since 4.1, it is the snap
 jujud, and its certificate is in runtime.conf instead of an agent's agent.conf.

@@ -1,4 +1,4 @@
-"""Know MicroK8s and Canonical Kubernetes, which keep the objects of Kubernetes in k8s-dqlite.
+"""Support MicroK8s and Canonical Kubernetes, which keep the objects of Kubernetes in k8s-dqlite.
 
 That is a program made with go-dqlite's `app` (k8s-dqlite pkg/server). It has no list of members of its own.
 """

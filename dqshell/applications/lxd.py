@@ -1,9 +1,9 @@
-"""Know LXD and Incus (lxd/cluster, lxd/db).
+"""Support LXD and Incus (see their source: lxd/cluster, lxd/db).
 
-They list their members twice more than dqlite does: in the table `nodes` of the cluster's database, and on each machine
-in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the leader adds the members of `nodes` that
-dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters says, and sends
-dqlite's list to all local.db.
+Beside dqlite's own list of members, they keep two more: in the table `nodes` of the cluster's database, and on each
+machine in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the leader adds the members of
+`nodes` that dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters
+says, and sends dqlite's list to all local.db.
 
 A member reads its own role from local.db when it starts, and later learns only of changes that the application makes.
 It acts as the leader only if that copy says voter (gateway.go, isLeader). Otherwise nobody sends heartbeats.

@@ -1,9 +1,9 @@
-"""Know the applications that are made with microcluster: MicroCloud, MicroOVN, MicroCeph and k8sd.
+"""Support the applications that are made with microcluster: MicroCloud, MicroOVN, MicroCeph and k8sd.
 
-Each runs go-dqlite's `app` in the folder `database` of its state directory, and lists its members twice more: in the
-table core_cluster_members, and on each machine as files in `truststore`. The truststore follows the table with each
-heartbeat, but nothing reconciles the table with dqlite's list. Releases since 2026 refuse all joins while they differ.
-daemon.yaml has the address at which the member listens (internal/sys, internal/recover).
+Each runs go-dqlite's `app` in the folder `database` of its state directory, and keeps two lists of members beside
+dqlite's: in the table core_cluster_members, and on each machine as files in `truststore`. The truststore follows the
+table with each heartbeat, but nothing reconciles the table with dqlite's list. Releases since 2026 refuse all joins
+while they differ. daemon.yaml has the address at which the member listens (internal/sys, internal/recover).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Know the commands that start, stop and restart an application's node, as a snap or as a unit of systemd.
+"""Make the commands that start, stop and restart an application's node, as a snap or as a unit of systemd.
 
-Each touches as little as it can beside the node, and ends soon also if the cluster has no quorum.
+Each command affects as little else as possible, and ends soon even if the cluster has no quorum.
 """
 
 from __future__ import annotations

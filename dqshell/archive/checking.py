@@ -1,4 +1,4 @@
-"""Prove that every moment in an archive can be rebuilt."""
+"""Verify that the databases can be rebuilt for every point in time that an archive covers."""
 
 from __future__ import annotations
 

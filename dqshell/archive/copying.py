@@ -1,4 +1,4 @@
-"""Copy the new entries and snapshots of a node to an archive. The node may run, and is not asked."""
+"""Copy a node's new entries and snapshots from its files to an archive. The node may run, and gets no request."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide which saved files of a member must stay, because the member's present ones are worse.
+"""Decide which archived files of a member must not be replaced, because the present ones are damaged or missing.
 
 the present file                                      the saved one
 is sound, or at least as good as the saved one        is replaced

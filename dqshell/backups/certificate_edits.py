@@ -2,7 +2,7 @@
 
 The copy runs them with the application's triggers, and without its foreign keys. So nothing cascades by itself: rows
 that depend on a replaced certificate are deleted here if we know their table. In any other table they are left
-dangling, and member_readback.py then reports that the schema has more to it than we know.
+dangling, and member_readback.py then reports that the schema is not one that we know.
 """
 
 from __future__ import annotations

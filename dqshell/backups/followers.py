@@ -1,4 +1,4 @@
-"""Give a follower the time to get past a VACUUM, before it is asked for a copy.
+"""Wait for a follower to catch up after a VACUUM, because a DUMP before that could crash it.
 
 The leader tells whether DUMP is safe now (see driver/quirks/shrinking.py). A follower that lags may still be at a
 moment when it was not, and only a copy could show how far it is. It would have to lack everything by which the database

@@ -1,7 +1,7 @@
 """Keep a restore from locking an application's members out of their own cluster.
 
-Such an application lists its members in its database, and a backup has the list of its time. A running member goes by
-what it has read before, so the harm may show only at its next start.
+Such an application lists its members in its database, and a backup has the list of its time. A running member relies on
+what it has read earlier, so the harm may show only at its next start.
 
     a member ...                          LXD and Incus           microcluster and Juju
     is unchanged                          the file's rows         the file's rows

@@ -1,4 +1,4 @@
-"""Find what keeps `restore` from restoring a sound file, so that `backup` can say so while there is still time.
+"""Find what would keep `restore` from restoring an undamaged file, so that `backup` can warn of it in advance.
 
 Only the schema is read, because every value can be restored (see contents.py).
 """

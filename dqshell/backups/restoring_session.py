@@ -1,4 +1,4 @@
-"""Run the transactions of a restore, in which a server stores rows as the file has them."""
+"""Run the transactions of a restore, with settings under which the server stores the file's rows unchanged."""
 
 from __future__ import annotations
 

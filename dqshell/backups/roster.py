@@ -1,4 +1,4 @@
-"""Read who an application's members are, from a file or a running database, and find those of one in the other."""
+"""Read an application's list of members from a backup or a running database, and match the members of two lists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keep the tables and indexes of a file under other names, and give them their own names all at once.
+"""Create a file's tables and indexes under temporary names, and rename them all at once at the end of a restore.
 
 They are renamed by editing sqlite_schema, which SQLite allows for changes that leave the stored rows as they are.
 ALTER TABLE would not do: it cannot rename an index, it changes the text of a definition, and it reads the whole schema

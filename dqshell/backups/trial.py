@@ -1,4 +1,4 @@
-"""Try whether a server can make the tables and indexes of a file, without changing a database.
+"""Test whether a server can create the tables and indexes of a file, without changing a database.
 
 Its SQLite may lack a module, a function or a collation, or be too old for the syntax.
 

@@ -1,4 +1,4 @@
-"""Switch on what -vv and --trace ask for. Other runs never import this."""
+"""Turn on the debug log (-vv) and the protocol trace (--trace). Other runs never import this module."""
 
 from __future__ import annotations
 

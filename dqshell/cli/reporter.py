@@ -1,4 +1,4 @@
-"""Report what explains a fault: bugs in any thread, the debug log, and the trace.
+"""Report diagnostics: unexpected exceptions in any thread, the debug log, and the protocol trace.
 
 Every run needs this, so the work is left to bug_report.py and diagnosis.py, which are imported on demand.
 """

@@ -1,4 +1,4 @@
-"""Handle Ctrl-Z: end our reads first, because a reader that stays crashes its node (releases.DIES_OF_READERS).
+"""Handle Ctrl-Z: finish open reads first, because a suspended reader can crash its node (releases.DIES_OF_READERS).
 
     what is open                        before the program stops
     nothing, or an older server         nothing

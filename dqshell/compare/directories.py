@@ -1,4 +1,4 @@
-"""Find out whether stopped nodes have the same data. Their logs give both at the same entry, so none can lag."""
+"""Find out whether stopped nodes have the same data. They are compared at the same log entry, so lag plays no part."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Combine the user's config.toml with that of the machine, which lies below it.
+"""Merge the user's config.toml with the system-wide one, which has the lower precedence.
 
 The user's value wins, key by key. But a cluster whose servers the user names takes nothing from the machine's file:
 there, the same name may stand for another cluster, with other certificates. Nor does a fault of that file stop it.

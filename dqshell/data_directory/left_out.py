@@ -1,4 +1,4 @@
-"""Find the transactions that a file has and the log lacks."""
+"""Find transactions that are in a segment file, but not in the log that was assembled from the directory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Find open segments of an older copy, for a reader that does not collect pages.
+"""Find open segments that are left from an older copy of the directory, for code that reads only the log.
 
 `read_directory` decides which ones are stale, but it reads everything. So it is asked only if an entry looks older than
 those before it.

@@ -1,4 +1,4 @@
-"""Predict what a node makes of its directory when it starts (dqlite src/raft/uv.c, uv_segment.c).
+"""Predict whether a node starts with its directory, and with which log (dqlite src/raft/uv.c, uv_segment.c).
 
 This follows the node's steps, also where they lose data, and changes no file. libraft 0.15 and dqlite 1.18.7 agree.
 """

@@ -1,4 +1,4 @@
-"""The class of all errors: the facts that it carries, and how more of them are added on its way up."""
+"""Define the base class of all errors: the facts that an error carries, and how each layer adds to them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The facts that an error carries about what became of the work, and the words for them."""
+"""Define the facts that an error carries about the outcome of the work, and their wording in messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tell how far back a directory knows the history. Only the names and times of its files are read."""
+"""Tell how far back the history in a data directory goes. Only the names and times of its files are read."""
 
 from __future__ import annotations
 

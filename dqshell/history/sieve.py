@@ -1,4 +1,4 @@
-"""Tell from the bytes of a transaction's rows that none contains a text, so that a search need not decode them.
+"""Check in the raw bytes of a transaction's rows whether any can contain a text, so that a search can skip the rest.
 
     record  the size of its header; for each column, a number that tells the type and the size; the values
 

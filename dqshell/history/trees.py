@@ -1,4 +1,4 @@
-"""Know which table each page of a database belongs to, from one transaction to the next.
+"""Track which table each page of a database belongs to, from one transaction to the next.
 
 A page does not name its table or its parent; only inner pages name their children. So we keep the parent of every page,
 and bring that up to date from the inner pages that each transaction writes.

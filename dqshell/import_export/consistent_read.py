@@ -1,7 +1,7 @@
 """Read whole tables as of one moment, at no cost to the application's writers.
 
-From 1.18.2 on, a node aborts after others have written 33 MB beside a reader (releases.DIES_OF_READERS). A transfer may
-take any time, and its client may be stopped or killed. So the first line that fits decides:
+From 1.18.2 on, a node aborts if others write too much while a read is open (see releases.DIES_OF_READERS). A transfer
+may take any time, and its client may be stopped or killed. So the first line that fits decides:
 
     the server survives readers, or the user has a transaction  read in a transaction
     the tables are small                                        the same, but write the output only after its end

@@ -1,4 +1,4 @@
-"""Remember of an exported file what its content cannot tell an import.
+"""Record, in an extended attribute of an exported file, the facts that an import cannot infer from its content.
 
     headerless  it has no header, although its first row may look just like one
     exact       an empty field of tsv is an empty text, because NULL would have been written as \\N

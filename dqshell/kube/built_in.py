@@ -1,4 +1,4 @@
-"""Recognise the objects that each cluster makes for itself. They are not moved to another cluster, or another time."""
+"""Recognise the objects that each cluster creates for itself, which are neither exported nor restored."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Know the resources of one cluster, and show its objects as the API server would serve them."""
+"""List the resources of one cluster, and show its objects as the API server would serve them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Warn of changes to the table `kine` that break Kubernetes in silence, and name the command to use instead."""
+"""Warn of changes to the table `kine` that would break Kubernetes without an error, and name the command to use."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Tell quickly that a protobuf value is sound, without decoding it. `kube top` asks this of every object.
+"""Check quickly that a protobuf value is undamaged, without decoding it. `kube top` checks every object in this way.
 
-The answer is one-sided: yes means that `values.decode` would succeed, and know every field. After a no, ask that.
+The answer is one-sided: yes means that `values.decode` would succeed, and know every field. After a no, call that
+function to find out.
 """
 
 from __future__ import annotations

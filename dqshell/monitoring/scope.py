@@ -1,4 +1,4 @@
-"""Describe where an examination looks, and what it may cost."""
+"""Define the scope of an examination: where it looks, and what it may cost."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Show a picture that changes on the whole terminal, and draw small graphs for it."""
+"""Show a live display on the whole terminal, and draw small graphs for it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Ask before a change, and see that the answer still applies to the cluster for which it was given."""
+"""Ask for confirmation before a change, and check afterwards that it is still the same cluster."""
 
 from __future__ import annotations
 

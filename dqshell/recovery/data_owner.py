@@ -5,7 +5,7 @@ dqlite's own files do not tell. The files beside them do:
     go-dqlite's app   info.yaml (this node) and cluster.yaml (the members) in the directory itself
     dqlite_server     server-info in the directory itself (the C API of libdqlite that keeps its own list of nodes)
     dqshell sandbox   ../sandbox.json
-    applications          see `Application.own_address` and `Application.local_members`
+    applications      see `Application.own_address` and `Application.local_members`
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Check whether a node's disk takes its changes, by the names and sizes of files alone."""
+"""Check whether a node can still write to its disk, without reading the content of any file."""
 
 from __future__ import annotations
 

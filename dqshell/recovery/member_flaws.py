@@ -1,4 +1,4 @@
-"""Judge whether an application could use a file of a member. The name tells what the content should be."""
+"""Check whether a member's file, such as a certificate, is usable. The file's name decides which format is expected."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Notice that a data directory has changed while the question about it waited."""
+"""Detect that a data directory has changed while dqshell waited for the user's confirmation."""
 
 from __future__ import annotations
 

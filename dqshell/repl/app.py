@@ -1,4 +1,4 @@
-"""Run the prompt: read input, have it run, and show how the cluster and the session are."""
+"""Run the prompt: read input, pass it to the interpreter, and show the state of the cluster and of the session."""
 
 from __future__ import annotations
 

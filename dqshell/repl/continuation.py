@@ -1,4 +1,4 @@
-"""Write the prompts of further lines."""
+"""Write the continuation prompts, for the second and later lines of a statement."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hand the keyboard's input to prompt_toolkit line by line, so that the rest of a paste stays with the keyboard."""
+"""Pass keyboard input to prompt_toolkit line by line, so that the rest of a paste stays in system/keyboard.py."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Know the words of SQLite's dialect, as of version 3.46, and which keywords can follow at the cursor."""
+"""List the words of SQLite's dialect, as of version 3.46, and find the keywords that can follow at the cursor."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Give the commands their prompt. Each function imports prompt-toolkit itself, so that scripts do without it."""
+"""Open the prompt for a command. Each function imports prompt-toolkit itself, so that scripts never load it."""
 
 from __future__ import annotations
 

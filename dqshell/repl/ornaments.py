@@ -1,7 +1,7 @@
-"""Keep a fault in drawing, colouring or completing from costing input or a transaction.
+"""Catch exceptions in drawing, highlighting and completion, so that they lose neither input nor a transaction.
 
-prompt_toolkit shows an exception on a screen that swallows keys, and drops the keys that wait. Here the ornament that
-failed is left out from then on, one notice says so, and every other key arrives.
+prompt_toolkit shows an exception on a screen that swallows keys, and drops the keys that wait. Here the feature that
+failed (an *ornament*) is turned off, one notice says so, and every other key arrives.
 """
 
 from __future__ import annotations

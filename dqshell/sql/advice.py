@@ -1,4 +1,4 @@
-"""Add to an error what helps in the input in which it occurred."""
+"""Add advice to an error, based on the input that caused it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Report the errors of a run with what helps, say where a script can be resumed, and keep the exit code."""
+"""Report the errors of a run with advice, say where a script can be resumed, and keep the exit code."""
 
 from __future__ import annotations
 

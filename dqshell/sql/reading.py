@@ -1,4 +1,4 @@
-"""Run our own queries on the user's session."""
+"""Run dqshell's own queries on the user's session."""
 
 from __future__ import annotations
 

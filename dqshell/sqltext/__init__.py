@@ -1,4 +1,5 @@
 """Read the text of SQL: tokens, statements, scripts and parameters; and quote names and values for it.
 
-No other package decides anything by looking for words in SQL. It asks this one.
+Other packages ask a `Statement`, or analyse the tokens and trees that this package makes. They must not decide what a
+statement does by searching its text, because comments, names and values contain the same words.
 """

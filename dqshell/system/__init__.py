@@ -1,1 +1,1 @@
-"""What knows nothing of dqlite: signals and waiting, threads, streams, files and directories, and a sort."""
+"""System code that is independent of dqlite: signals and waiting, threads, streams, files, and a topological sort."""

@@ -1,4 +1,4 @@
-"""Hold everything around a run that a test may replace: the streams, whether they are terminals, and their width."""
+"""Hold the parts of the environment that a test may replace: the streams, whether they are terminals, their width."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Handle Ctrl-C, SIGTERM and SIGHUP in one place: a signal is noted, and whoever waits next raises an error.
+"""Handle Ctrl-C, SIGTERM and SIGHUP in one place: the handler records the signal, and the next wait raises an error.
 
 The signal handler never raises, so it never cuts off other work. It makes a note and wakes a file descriptor. The
 program does all its waiting in one function, `wait`: for a node, for input, for another thread, for a child process, or

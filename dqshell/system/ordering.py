@@ -1,4 +1,4 @@
-"""Sort things that depend on each other. Unlike graphlib, this keeps their order where it can, and allows circles."""
+"""Sort items topologically. Unlike graphlib, this keeps their order where it can, and allows cycles."""
 
 from __future__ import annotations
 

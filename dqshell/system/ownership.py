@@ -1,4 +1,4 @@
-"""Find out whether another user decides what a file contains."""
+"""Find out whether another user can change or replace a file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Describe long work: how it reports its progress, and how long a node may take for a whole database."""
+"""Define how long work reports its progress, and how long a node may take to copy a whole database."""
 
 from collections.abc import Callable
 from time import monotonic

@@ -1,4 +1,4 @@
-"""Pass the leadership from voter to voter, and note who hears whom. quorum_check.py explains what that shows."""
+"""Pass the leadership from voter to voter, and record which voters follow each leader (see quorum_check.py)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""See whether a leader can hand over without harm to itself, and tell what became of it.
+"""Check whether a transfer could crash or block the present leader, and report that node's state afterwards.
 
     up to 1.18.1  it rolls back what is open
     1.18.2        it crashes later if a write transaction is open, and mixes up pages if a write arrives meanwhile

@@ -1,10 +1,10 @@
-"""Decide whether a machine may reboot with nobody watching: the conditions of `drain --strict`.
+"""Decide whether a machine may reboot unattended: the conditions of `drain --strict`.
 
-A plain drain refuses only what loses the quorum, and puts its doubts into words. A script reads only the exit code, so
-here each doubt is a refusal, and only one member may be away at a time.
+A plain drain refuses only what would lose the quorum, and warns of other risks. A script reads only the exit code, so
+here each risk is a refusal, and only one member may be away at a time.
 
-No look at the cluster is enough for that, because two machines may look at the same moment. So the others are checked
-again once the node has its drain marker. Of two machines, the later one then finds the other drained or down.
+A single check cannot ensure that, because two machines may check at the same moment. So the others are checked again
+once the node has its drain marker. Of two machines, the later one then finds the other drained or down.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Hold what the changes of one command share: the cluster, the rules, the listener, and what was done so far."""
+"""Hold the state that one command's membership changes share: the cluster, the policy, the listener, the steps done."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Make one change of the members: check it again, send it to the leader, and see in the list that it is done.
+"""Make one membership change: check it again, send it to the leader, and verify it in the list of members.
 
 A step describes the result, so it is safe to repeat: if an answer is lost, the members show whether the step took
 effect, and it is sent again only if not. The list of a leader that a majority of the voters names is complete.

@@ -1,4 +1,4 @@
-"""Decide whether a plan still holds for the cluster as it is now. An answer approves only what was shown.
+"""Check that a plan is still valid for the cluster as it is now. The user has approved only the plan as shown.
 
 The members are compared with those that the plan expects at this step, so our own steps are no difference. Whether a
 difference matters depends on what the plan does with that member:
@@ -9,9 +9,9 @@ difference matters depends on what the plan does with that member:
     the plan gives up a voter   any voter has come or gone, has stopped answering, or was drained
     the plan drains a node      any other member was drained; or that node leads now, and no step changes that
 
-A person has also approved what the plan did not have. So for them, it matters if the node that is given up answers
-again, or leads now. --force with --yes approves any danger in advance, so then the other voters matter only to a quorum
-check.
+A person's approval also relies on the steps and warnings that the plan did not show. So for them, it matters if the
+node that is given up answers again, or leads now. --force with --yes approves any danger in advance, so then the other
+voters matter only to a quorum check.
 """
 
 from __future__ import annotations

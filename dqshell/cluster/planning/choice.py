@@ -1,4 +1,4 @@
-"""Choose the member that gets the leadership, or a vote, with pure functions over plain data."""
+"""Choose the member that becomes the leader or a voter, with pure functions over plain data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tell how the members of a cluster differ between two looks, with pure functions over plain data."""
+"""Compare two views of a cluster's members, with pure functions over plain data."""
 
 from __future__ import annotations
 

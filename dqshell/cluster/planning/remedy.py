@@ -1,4 +1,4 @@
-"""Find out what would make a refused plan safe, by trying the plan on members for which that was done."""
+"""Find the repair that would make a refused plan safe, by checking the plan again as if that repair were done."""
 
 from __future__ import annotations
 

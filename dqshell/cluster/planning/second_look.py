@@ -1,4 +1,4 @@
-"""Look at the cluster again while a change is under way: after the answer, before each step, and after a failure."""
+"""Probe the cluster again during a change: after the user's confirmation, before each step, and after a failure."""
 
 from __future__ import annotations
 

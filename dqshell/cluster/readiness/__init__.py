@@ -1,1 +1,1 @@
-"""Check what a look cannot show: that writes succeed, that a node has caught up, and that its application is back."""
+"""Check what a status probe cannot show: that writes succeed, a node has caught up, and its application is back."""

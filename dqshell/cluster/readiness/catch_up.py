@@ -1,4 +1,4 @@
-"""See that a follower has caught up.
+"""Check that a follower has caught up with the leader's log.
 
 No request tells how far a node is. But nodes apply the log in order, so one that has a test write has everything that
 was committed before, in any database. The test write raises the schema version of a database that exists. That changes

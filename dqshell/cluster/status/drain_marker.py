@@ -2,7 +2,7 @@
 
 The only thing that a client can store on a node is its weight, and the node forgets it when it restarts. So a drain
 marker in the weight is seen from every machine, and a node that still has it has not restarted. Applications prefer
-light nodes as voters, so they promote others.
+nodes with a low weight as voters, so they promote others.
 
 A marker is a number in DETAILED_DRAIN_MARKERS, with three parts:
 

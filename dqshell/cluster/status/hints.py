@@ -1,4 +1,4 @@
-"""Say what to do about the members that do not take part, as far as the problems of `health` do not say it."""
+"""Advise what to do about members that take no part in the cluster, unless a problem of `health` already says it."""
 
 from __future__ import annotations
 

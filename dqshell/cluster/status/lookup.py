@@ -6,8 +6,8 @@
     to plan a change                        survey, in survey.py
     to wait until something has happened    Observer, in observer.py
 
-A look that stops early has not heard some healthy nodes, and its View lists them as offline. So no such View leaves
-this module.
+A probe that stops early has no answer from some healthy nodes yet, and its View lists them as offline. So no such View
+leaves this module.
 """
 
 from __future__ import annotations

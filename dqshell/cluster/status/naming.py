@@ -1,4 +1,4 @@
-"""Find the nodes that a word on the command line stands for.
+"""Resolve a node argument, such as an address, an id or a name, to the nodes that it matches.
 
 A command that changes something may run again after its node is gone, and must not take another node then. So it
 accepts only names that are whole, and the beginning of an id where an accident is improbable:
@@ -7,7 +7,7 @@ accepts only names that are whole, and the beginning of an id where an accident 
     an address, or a port with its colon       :9002            yes         yes
     an id, decimal or hexadecimal              17, 0x11         yes         yes
     the number of a node in a sandbox          2                yes         yes
-    the application's name for the node            m2               yes         yes
+    the application's name for the node        m2               yes         yes
     a host, with or without its domain         10.0.0.2, db2    yes         yes
     a long enough beginning of a generated id  2dc1             yes         yes
     any beginning of an address or an id       10.0.0, 2        no          yes

@@ -1,4 +1,4 @@
-"""Look at a cluster again and again, until something has happened."""
+"""Poll a cluster until a condition holds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Manage what sessions with exactly_once leave: rows in a database, and transactions in doubt on this machine."""
+"""Manage what exactly-once sessions leave behind: commit tokens in a database, and local in-doubt transactions."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Declare commands, read their words, and give them what they work with. No command is here."""
+"""Declare commands, parse their arguments, and give them their context. No command is defined here."""

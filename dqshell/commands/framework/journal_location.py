@@ -1,4 +1,4 @@
-"""Remember how a cluster was reached, to find out another day what became of a transaction in doubt."""
+"""Record how a cluster was reached, so that a later run can find out the outcome of an in-doubt transaction."""
 
 from __future__ import annotations
 

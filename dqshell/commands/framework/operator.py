@@ -1,6 +1,6 @@
 """Share the steps of all changes to the cluster: show the plan, confirm or refuse it, carry it out, report.
 
-Refuse or mention what the cluster's application takes back, or would be broken by.
+If the cluster's application would revert a change, or be broken by it, the change is refused or gets a warning.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Know what psql, mysql, etcdctl, patronictl, kubectl and rqlite call our commands and options.
+"""Map the commands and options of psql, mysql, etcdctl, patronictl, kubectl and rqlite to ours.
 
 Nothing here is ever run. It only goes into the line that an error message suggests.
 """

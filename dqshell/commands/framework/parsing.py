@@ -1,4 +1,4 @@
-"""Fit click to dqshell: its errors, its values, and the habits of sqlite3's dot-commands."""
+"""Adapt click to dqshell: its errors, its parameter types, and the syntax of sqlite3's dot-commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Warn about an insecure way to a cluster, and ask for the passphrase of a key."""
+"""Warn about insecure connection settings, and ask for the passphrase of a key."""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""Find the command line that somebody probably meant, from what its command declares.
+"""Suggest a corrected command line after a usage error, from the options and arguments that the command declares.
 
-Other tools call the same things otherwise: `--json`, `-o json`, `--endpoints A`, a table as a last argument. The value
-tells which of our options it belongs to. A repair is offered only if the command accepts it. People type it unread,
-so it never turns a file to write into one to run, a file to read into one to replace, or a node into a server.
+Other tools have other syntax for the same things: `--json`, `-o json`, `--endpoints A`, a table as a last argument. The
+value tells which of our options it belongs to. A repair is offered only if the command accepts it. People may run it
+without reading it, so it never turns a file to write into one to run, a file to read into one to replace, or a node
+into a server.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Commands for what the databases were before."""
+"""Commands for the history of the databases: show it, undo a part of it, and archive it."""

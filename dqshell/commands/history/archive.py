@@ -1,4 +1,4 @@
-"""Keep an archive of a cluster's data, from which any moment can be rebuilt."""
+"""Keep an archive of a cluster's data, for point-in-time recovery."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Print the SQL that takes transactions back."""
+"""Print the SQL that undoes transactions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Show the plan of a command that writes, ask, write it, and say what has become of it."""
+"""Show the plan of a `kube` command that writes, ask for confirmation, apply the plan, and report the outcome."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Take Kubernetes' objects to a new cluster, or to etcd."""
+"""Export Kubernetes' objects for a new cluster, or to etcd."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Delete Kubernetes' objects, bring them back, and return to a backup, all by new rows."""
+"""Delete Kubernetes' objects, undelete them, and restore a backup, always by inserting new rows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Take the shell to another cluster, which `.connect` names by its addresses or by its name in the configuration."""
+"""Connect the shell to another cluster, which `.connect` names by its addresses or by its configured name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Translate the phrases of MySQL, and tell completion which arguments the words of other shells take."""
+"""Translate MySQL's commands, and tell completion which arguments the commands of other shells take."""
 
 from __future__ import annotations
 

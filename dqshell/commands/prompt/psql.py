@@ -1,4 +1,4 @@
-"""psql's backslash commands. Each does what it does there, or says that it does not."""
+"""Implement psql's backslash commands. Each either works as in psql, or says that it is not supported."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Run the rounds of `.watch`, which outlasts a leader unless its statement may have stopped that node."""
+"""Repeat the statement of `.watch`. That continues after a failover, unless the statement may have hung its node."""
 
 from __future__ import annotations
 

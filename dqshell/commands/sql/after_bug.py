@@ -1,4 +1,4 @@
-"""Tell what became of a statement or dot-command that a bug has ended."""
+"""Report the outcome of a statement or dot-command that has ended with an unexpected exception."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""List what can be skipped or repeated exactly.
+"""List the dot-commands that a resumed script can skip or repeat without changing its result.
 
 This one list decides where a script can be resumed, and whether `--transaction --exactly-once` may run a transaction
 again. Each entry tells the ledger what its command leaves behind. A command that has no entry allows neither.

@@ -1,4 +1,4 @@
-"""Resume a script exactly, or not at all.
+"""Resume a script, but only if the result is the same as that of an uninterrupted run.
 
 Each item of a script is described to a ledger, whether it is run or skipped. When the script stops, `obstacle` says
 whether it could be resumed. A run with --resume-from does nothing until it has reached its first item and found no

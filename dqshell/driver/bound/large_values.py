@@ -1,4 +1,4 @@
-"""Weigh the functions that can make a large value out of short ones, such as zeroblob, printf and group_concat."""
+"""Bound the cost of functions that can make a large value out of short ones, such as zeroblob and group_concat."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Write the parts of a statement as queries that a server can explain, and that get no better plan than the parts."""
+"""Rewrite the parts of a statement as queries for EXPLAIN, whose plans are never cheaper than those of the parts."""
 
 from __future__ import annotations
 

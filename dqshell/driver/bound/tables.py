@@ -1,4 +1,4 @@
-"""Count the rows that a loop can meet: those that the leader has, and those that were added in the lost transaction.
+"""Count the rows that a loop can visit: those that the leader has, and those that the lost transaction had added.
 
 Each question only reads, has a bound itself, and is asked once.
 """

@@ -1,4 +1,4 @@
-"""Say why statements may run for long, if their bound does not rule that out."""
+"""Compare the upper bound of statements with the limit, and explain why they may run for long if it is above."""
 
 from __future__ import annotations
 

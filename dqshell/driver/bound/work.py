@@ -1,4 +1,4 @@
-"""Add up the most work that statements can cause, with all that they set off.
+"""Add up an upper bound for the work of statements, including their triggers and the actions of foreign keys.
 
 A server explains a write only with the write lock, or not at all. So each write is bounded as the query that finds its
 rows, and so are the steps of its triggers, and the searches for the children of its foreign keys.

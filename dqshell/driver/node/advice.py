@@ -1,4 +1,4 @@
-"""Say how to relieve a leader of what it is stuck with. A transfer needs another voter."""
+"""Word the advice to transfer the leadership from a stuck node, or to restart it. A transfer needs another voter."""
 
 from __future__ import annotations
 

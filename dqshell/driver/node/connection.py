@@ -1,4 +1,4 @@
-"""Ask one node for something, and say what a failure means."""
+"""Send requests to one node, and turn its failures into errors."""
 
 from __future__ import annotations
 

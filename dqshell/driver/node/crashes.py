@@ -1,8 +1,8 @@
-"""The rule for every request: if a node died during it, it is sent to no other node, which it might kill, too.
+"""Keep a request during which a node has crashed from being sent to another node, which it might crash, too.
 
-Every loop over nodes or leaders asks here. Questions about the cluster, such as LEADER, are never suspected, nor are
-BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of rows, exactly-once writes, and
-`run_transaction`) gets one more try, if sessions/retry_rule.py allows it.
+Every loop over nodes or leaders checks with this module. Questions about the cluster, such as LEADER, are never
+suspected, nor are BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of rows, exactly-once
+writes, and `run_transaction`) gets one more try, if sessions/retry_rule.py allows it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How long a session waits."""
+"""Define the time limits of a session."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whom a session tells what is going on."""
+"""Define the callbacks by which a session reports what is going on, such as notices and warnings."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Mark a node that must be restarted, on the node itself.
 
 A node has a weight, which it keeps only in memory. So a mark in the weight is seen from every machine, and disappears
-exactly when the node restarts. Applications prefer light nodes as voters, which suits a marked one.
+exactly when the node restarts. Applications prefer nodes with a low weight as voters, so they avoid a marked one.
 
     high 11 bits  the restart marker
     low 53 bits   the node's real weight, or a drain marker in its place (see cluster/status/drain_marker.py)

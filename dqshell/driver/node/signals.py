@@ -1,7 +1,8 @@
 """Pass on what a program's signal handler raises during a statement, together with the statement's outcome.
 
 Python runs a handler between any two instructions, so its exception appears in the middle of the driver. The program
-must get that exception. It must also get the error that says what became of the statement. So one object is both.
+must get that exception. It must also get the error that says what became of the statement. So we raise one exception
+that is an instance of both classes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Tell a node that works on a request from a network that has lost it, or its answer.
+"""Decide whether a silent node is still working on a request, or the network has lost the request or its answer.
 
 No time limit can do that: a statement may be silent for hours. So two sources of evidence are used.
 

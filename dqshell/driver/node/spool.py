@@ -1,4 +1,4 @@
-"""Store the frames of answers that have arrived before anybody has asked for them."""
+"""Buffer the frames of answers that were read ahead, until the caller fetches them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Append the lines of a trace to a private file. No failure of that file reaches a statement."""
+"""Append the lines of a trace to a private file. A failure to write that file never makes a statement fail."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Know what the releases of dqlite do wrong, refuse what would crash them, and work around the rest."""
+"""Describe the flaws of dqlite's releases, refuse statements that would crash them, and work around the rest."""

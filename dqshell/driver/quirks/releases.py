@@ -1,4 +1,4 @@
-"""Know what releases of dqlite do differently, and find out which of them answers.
+"""List the flaws and differences of dqlite's releases, and identify the release that a node runs.
 
 docs/internals/servers.md shows users the part that they notice, and has the steps for a new release. The tests show
 each crash: a failed assertion or a segmentation fault ends the whole node, and the same statement then ends the next
@@ -107,8 +107,9 @@ gateway__close waits for work that nobody resumes). A write lock then stays unti
 next change of that database on, the node applies nothing, to any database (vfs.c, VfsApply)."""
 
 DIES_OF_READERS = Releases("1.18.2", "")
-"""While a query or a transaction reads, a node makes no checkpoint. Once its WAL has 8,159 pages, the next connection
-that reads ends it (vfs.c, vfsMainFileShmMap). After the reader has ended, the next write ends the danger."""
+"""While a query or a transaction reads, a node makes no checkpoint. Once its WAL has 8,159 pages (33 MB), the next
+connection that reads crashes it (vfs.c, vfsMainFileShmMap). After the reader has ended, the next write ends the
+danger."""
 
 KEEPS_LOST_COMMITS = Releases("1.18.3", "")
 """The commit that brings the WAL to 1,000 pages is copied into the leader's database before it is replicated. If the

@@ -10,8 +10,8 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
                     checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
                     come that far yet (see backups/followers.py).
 
-From 8,200 pages on, no reader can have held it up: with such a WAL, the node would not have survived our question
-(releases.DIES_OF_READERS).
+From _LARGEST_WAL pages on, no reader can have held it up: with such a WAL, the node would not have survived our
+question (releases.DIES_OF_READERS).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Wait for another writer on one connection. A server does not wait for us: it answers Busy at once.
+"""Wait for the write lock on one connection, by retrying. A server does not wait for it, but answers Busy at once.
 
 A session has its own rules for that, because it also follows the leader (see sessions/outcome.py).
 """

@@ -1,4 +1,4 @@
-"""Tell a node that is down from one that is busy, frozen or rejects us, and say what brings each back.
+"""Classify a node that does not answer as down, busy, frozen or rejecting us, and give advice for each case.
 
 A machine accepts connections for its node even while that does nothing else. Such a node has its data and its vote, so
 it must be neither started nor left out by `recover`. The same holds for a node that answers, but not as we need it.

@@ -1,6 +1,6 @@
-"""Remember what was found out about clusters, in files that several programs add to.
+"""Cache facts about clusters, in files to which several processes append.
 
-If such a file is lost, its lines are found out again. Whether a line is about a cluster is decided by
+If such a file is lost, its facts are fetched from the cluster again. Whether a line is about a cluster is decided by
 cluster_identity.py.
 """
 

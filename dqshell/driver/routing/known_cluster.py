@@ -1,4 +1,4 @@
-"""Hold which cluster is meant, and sort the nodes that answer into its members and strangers.
+"""Track which cluster the user means, and sort the nodes that answer into its members and those of other clusters.
 
 At first, the cluster is that of the servers which the user has named. Once a leader has told its members, they take
 the place of those servers. The search for the leader and the probes of all nodes both sort by this table:

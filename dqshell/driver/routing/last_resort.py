@@ -1,4 +1,4 @@
-"""Advise a recovery in such a way that it makes one cluster, however many machines print the advice.
+"""Word the advice to run `recover`, so that following it on several machines still results in only one cluster.
 
 Each `recover` makes one node the only voter. So every machine prints the same command, and names the same machine for
 it. The command has the directories of all remaining nodes in a fixed order: even if it is run on several machines, it

@@ -1,4 +1,4 @@
-"""Find out on new connections whether the answer to a request was lost, although its own connection looks sound.
+"""Use new connections to find out whether an answer was lost, although the request's own connection looks healthy.
 
 The kernel knows nothing of packets that never arrive. If a link loses only large ones, as one with a wrong MTU does,
 the node's machine still answers every probe. Every conclusion here rests on an answer of the node both before and after

@@ -1,7 +1,7 @@
 """Recognize the first node of a cluster of two when the other member has been removed.
 
-Its list of members is then that of any new cluster at its address. But only the same process answers on a connection
-from before. So a session on the other member keeps one.
+Its list of members is then that of any new cluster at its address. But a connection that was opened earlier can only
+lead to the same process. So a session on the other member keeps such a connection open.
 """
 
 from __future__ import annotations

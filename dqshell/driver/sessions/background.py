@@ -1,4 +1,4 @@
-"""Keep a session from holding the server while its program does something else.
+"""Finish a session's open reads in the background, while its program does something else.
 
 From dqlite 1.18.2 on, an open read makes the node crash once others have written enough (releases.DIES_OF_READERS). A
 program may cause one in these ways:

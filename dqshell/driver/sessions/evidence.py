@@ -1,4 +1,4 @@
-"""Remember what a session has seen of its own statements, for the retry rule."""
+"""Record how a session's recent statements have run, such as which were quick, as evidence for the retry rule."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Warn before a load that can end its leader, and hold it back after it may have done so (DIES_OF_READERS).
+"""Warn before a load that can crash its leader, and pause it after it may have done so (DIES_OF_READERS).
 
-Beside a long reader, or short ones that overlap, a node aborts once 33 MB are written. No client sees those readers.
-They follow the leadership, so a load that simply went on would end one voter after another.
+Beside a long reader, or short ones that overlap, a node aborts once its WAL reaches the size that DIES_OF_READERS
+gives. No client sees those readers. They follow the leadership, so a load that simply went on would crash one voter
+after another.
 
 A load is work that goes on with the next leader by itself: an import, a restore, a script, `executemany`, and
 `run_transaction`. Only a load that has got the warning is held back, and never a single statement.
@@ -27,7 +28,7 @@ from ..routing.link import Link
 _log = Logger(__name__)
 
 LARGE = 16 << 20
-"""The bytes from which a load is large. Pages may stay half empty, so this much can fill 33 MB of them."""
+"""The bytes from which a load is large. Pages may stay half empty, so this much can already crash a node."""
 
 PAGE = 2048
 """The bytes that a changed page counts for, by the same measure."""

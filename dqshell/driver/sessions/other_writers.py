@@ -1,8 +1,8 @@
 """Estimate how much others write while a transaction of ours holds a snapshot.
 
-The node crashes once they have written about 8,200 pages (releases.DIES_OF_READERS). No request shows that number. A
-second connection sees only how the size of the database changes, and whether anybody has committed since its last look.
-All sessions of a process share that connection, but each transaction counts for itself.
+The node crashes once they have written too many pages (see releases.DIES_OF_READERS). No request shows how many they
+have written. A second connection sees only how the size of the database changes, and whether anybody has committed
+since its last look. All sessions of a process share that connection, but each transaction counts for itself.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Decide whether work that has lost its node may go on with the next leader. Every retry asks here.
+"""Decide whether work whose node has failed may be retried on the next leader. Every retry is checked here.
 
-outcome.py makes sure that nothing is applied twice. This module makes sure that what may have stopped one node is not
-carried to the next, because a cluster of three does not survive the second.
+outcome.py makes sure that nothing is applied twice. This module makes sure that a statement which may have hung its
+node is never sent to the next leader, because a cluster of three does not survive the loss of a second node.
 
 First, what was seen counts. A statement is no suspect if
 

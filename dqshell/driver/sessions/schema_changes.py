@@ -1,6 +1,6 @@
 """Let our own commands ALTER and DROP without making a database look as if it had been vacuumed.
 
-Such a database can no longer be copied from followers (see servers.shrinking). We know that our own change is no
+Such a database can no longer be copied from followers (see quirks/shrinking.py). We know that our own change is no
 VACUUM. So if there was none before, we advance the schema's version to the next one that says so. Setting it back
 instead would make other connections trust a schema that they have cached earlier.
 """

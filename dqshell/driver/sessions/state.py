@@ -1,4 +1,4 @@
-"""Hold the connection of a session, and everything that ends with it."""
+"""Hold the connection of a session, and all state that is lost when that connection closes."""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
 """The state of a session's transaction, and all its transitions.
 
 The protocol does not tell whether a transaction is open, so we follow the statements. A transaction can also end
-without its user. It is then *lost*, and every statement is refused, because the second half of the transaction would
-be applied without the first. Only the one who began a transaction ends its loss. Our own code uses atomic.py for that.
+without its user. It is then *lost*, and every statement is refused, because the second half of the transaction would be
+applied without the first. Only the code that began the transaction may leave that state. Our own code uses atomic.py
+for that.
 
 There are two questions, which must not be confused:
 

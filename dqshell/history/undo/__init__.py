@@ -1,4 +1,4 @@
-"""Write the SQL that takes transactions back, whole or not at all.
+"""Write the SQL that undoes transactions, completely or not at all.
 
     rows            what the transactions have changed, taken together
     current_schema  the tables as they are at the end of the log: keys, references, and what triggers reach

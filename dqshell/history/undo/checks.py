@@ -1,4 +1,4 @@
-"""Write the conditions under which a row cannot be taken back. They are tested before anything is changed."""
+"""Write the conditions under which the change of a row cannot be undone. They are tested before anything is changed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read what the entries that are not taken back have changed, from the first one that is to the end of the log.
+"""Read the changes of the entries that are not undone, from the first undone entry to the end of the log.
 
 A change that an earlier undo has taken back is left out, and so is that undo: the row is as if neither had happened.
 """

@@ -1,4 +1,4 @@
-"""Check the rows that the rows of an undo refer to, and those that these refer to in turn.
+"""Check the parent rows that an undo's rows refer to by foreign keys, and the parents of those in turn.
 
 The log tells whether they are the same up to its end (identity.py). The script then checks that they are still as the
 log has left them. A row counts even if the foreign key to it is not taken back: a transaction that replaces a parent

@@ -1,4 +1,4 @@
-"""Let an undo sign its entry in the log, and recognize such entries.
+"""Mark the log entry of an undo as such, and recognize marked entries.
 
 By its values, a row that an undo has put back cannot be told from a new one that looks the same. A record in the
 database would be left behind in the application's data. So the script sets the application id to the value that it has.

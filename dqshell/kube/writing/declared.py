@@ -1,4 +1,4 @@
-"""Tell what people declare from what Kubernetes derives from it. We write only the first."""
+"""Tell the objects and fields that users declare from those that controllers derive. We write only the former."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Collect the steps of a plan, and answer what the cluster will be like after them. Nothing here writes."""
+"""Collect the steps of a plan, and predict the cluster's state after them. Nothing here writes."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Change single fields of a stored value, and keep all others, also those that our table of types does not know.
 
-Everything raises Undecodable. A value in CBOR becomes JSON, because the API server reads both.
+Each function raises Undecodable for a value that it cannot decode. A value in CBOR becomes JSON, because the API server
+reads both.
 """
 
 from __future__ import annotations

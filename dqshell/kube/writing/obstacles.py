@@ -1,4 +1,4 @@
-"""Warn of what admission would have refused about a plan, and of what controllers will do because of it."""
+"""Warn of steps that Kubernetes' admission control would have refused, and of how controllers will react to a plan."""
 
 from __future__ import annotations
 

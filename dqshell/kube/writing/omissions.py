@@ -1,4 +1,4 @@
-"""Name what an undeletion leaves out, although the user may expect it. Everything raises Error."""
+"""Name the objects that an undeletion leaves out, although the user may expect them. Failures raise Error."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keep the garbage collector from deleting again what has come back.
+"""Keep Kubernetes' garbage collector from deleting restored objects again.
 
 The collector remembers the uid of a deleted owner as absent, even after that owner is back. This does no harm until it
 examines one of the owner's objects, and it does that when it sees a reference to an object before the object itself.

@@ -1,4 +1,4 @@
-"""Find the pods that use a claim, and those that the user must delete after a plan. Everything raises Error."""
+"""Find the pods that use a claim, and those that the user must delete after a plan. Failures raise Error."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Find out what Kubernetes has made of our rows."""
+"""Read the objects again after a write, to see how Kubernetes' controllers have reacted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One step of a plan, and the rows that carry it out. Those depend on what the key holds when its turn comes."""
+"""Define one step of a plan, and the rows that it inserts. Those depend on the key's state when the step is written."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """Follow the parameters whose values were computed from the data or the time.
 
 Such a parameter is fresh until a statement uses it, or anything is changed. While it is, a resumed run computes it
-again, which is the same as if the script had been slower. After that, only the very same value will do: it is a state.
+again, which is the same as if the script had been slower. After that, a resumed run would need exactly the same value,
+so the parameter counts as a `State` (see ledger.py).
 """
 
 from __future__ import annotations

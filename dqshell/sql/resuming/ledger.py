@@ -1,4 +1,4 @@
-"""Keep account of what the items of a script leave behind, to know where another process can continue it.
+"""Track the state that each item of a script leaves behind, to decide where another process can resume the script.
 
 The ledger goes by the text of the items alone. So the run that stops, and offers a number, comes to the same verdict as
 the run that is given this number, and has skipped the items.

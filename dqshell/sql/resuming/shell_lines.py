@@ -1,4 +1,4 @@
-"""Recognize the few shell commands of which we know what a second run does. Of all others, nothing is assumed."""
+"""Recognize the few shell commands for which the effect of a second run is known. Nothing is assumed of others."""
 
 from __future__ import annotations
 

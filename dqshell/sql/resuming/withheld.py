@@ -1,4 +1,4 @@
-"""Remember at which statements a script must not be resumed, where only the run that has stopped can know that.
+"""Record the statements at which a script must not be resumed, for reasons that only the failed run has seen.
 
 The text of a script does not show that a run has gone on after an error, or how far it has written a file.
 """

@@ -1,4 +1,4 @@
-"""Hold what the user wants of a rolling restart."""
+"""Define the options of a rolling restart."""
 
 from __future__ import annotations
 

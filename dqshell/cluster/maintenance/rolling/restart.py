@@ -1,4 +1,4 @@
-"""Ask for the restart of one node, and wait for it, keeping the state file true at each step."""
+"""Restart one node, or ask the user to, and wait for the restart. Each step is recorded in the state file."""
 
 from __future__ import annotations
 

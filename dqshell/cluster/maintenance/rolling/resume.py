@@ -1,4 +1,4 @@
-"""Decide what a rolling restart makes of the state that an earlier one has left.
+"""Decide whether a rolling restart resumes an earlier, unfinished one, or starts over.
 
 It goes on if the same nodes are wanted, the state is less than a day old, and the user has not given the run up by
 undraining its node. Otherwise it starts over. Either way, the node whose turn was interrupted comes first:

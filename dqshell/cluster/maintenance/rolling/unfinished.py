@@ -1,4 +1,4 @@
-"""Tell what is left of the maintenance that was begun on this machine, and which command finishes it."""
+"""Report unfinished maintenance that was begun on this machine, and the command that finishes it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Settle transactions in doubt, those of this session and those that earlier sessions have left."""
+"""Find out the outcome of in-doubt transactions: those of this session, and those that earlier sessions have left."""
 
 from __future__ import annotations
 

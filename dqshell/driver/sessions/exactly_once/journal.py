@@ -1,4 +1,4 @@
-"""Store transactions in doubt until they are settled. Each has its own file, which is complete or does not exist."""
+"""Store in-doubt transactions until their outcome is known. Each has its own file, which is written atomically."""
 
 from __future__ import annotations
 
