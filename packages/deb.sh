@@ -18,7 +18,7 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 mkdir "$work/dqshell"
 tar -c --exclude=__pycache__ --exclude='*.so' \
-    dqshell completions docs man packages pyproject.toml CHANGELOG.md LICENSE README.md |
+    dqshell completions docs man packages pyproject.toml CHANGELOG.md CONTRIBUTING.md LICENSE README.md |
     tar -x --no-same-owner -C "$work/dqshell"
 cd "$work/dqshell"
 mv packages/debian .

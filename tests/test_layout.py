@@ -108,7 +108,7 @@ NOT_IN_THE_TEXT = {
     "a note to oneself": re.compile(r"\bT(?:ODO|BD)\b|\bFIX(?:ME)\b"),
     "a merge conflict": re.compile(r"^(?:<{7}|>{7}) ", re.MULTILINE),
 }
-TEXT = [PACKAGE, "tests", "man", "docs", "dev", "README.md", "CHANGELOG.md"]
+TEXT = [PACKAGE, "tests", "man", "docs", "dev", "README.md", "CHANGELOG.md", "CONTRIBUTING.md"]
 
 
 class Import(NamedTuple):

@@ -103,6 +103,7 @@ def test_the_source_archive_holds_what_it_takes_to_test_it(built: Path) -> None:
     assert {
         "dev",
         "README.md",
+        "CONTRIBUTING.md",
         "LICENSE",
         "man/generate.py",
         "tests/conftest.py",
