@@ -28,9 +28,12 @@ _LEASES = f"""SELECT id, NULL, name, CAST(ifnull(value, '') AS BLOB), CAST(ifnul
 _SQL = f"""WITH ends(revision, mark) AS (SELECT
     (SELECT ifnull(max(id), 0) FROM kine), (SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = '{MARK_KEY}'))
 SELECT revision, mark, NULL, NULL, NULL FROM ends
-UNION ALL SELECT * FROM ({_LEASES.format("mark", f"min(mark + {REACH}, revision - {_KEPT})")} ORDER BY id LIMIT {TRIES})
 UNION ALL SELECT * FROM (
-    {_LEASES.format(f"max(mark, revision - {REACH})", f"revision - {_KEPT}")} ORDER BY id DESC LIMIT {TRIES})"""
+    {_LEASES.format("mark", f"min(mark + {REACH}, revision - {_KEPT})")}
+    ORDER BY id LIMIT {TRIES})
+UNION ALL SELECT * FROM (
+    {_LEASES.format(f"max(mark, revision - {REACH})", f"revision - {_KEPT}")}
+    ORDER BY id DESC LIMIT {TRIES})"""
 
 
 @dataclass(frozen=True)

@@ -49,8 +49,8 @@ _LATEST = "SELECT max(id) FROM kine WHERE name = ?"
 _NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
     UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
 _NEWEST_LEASES = f"""SELECT max(id) FROM kine WHERE name = '{_MANAGER}' UNION ALL SELECT * FROM (
-    SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {REACH} AND +name GLOB '{LEASES.prefix}*'
-    ORDER BY id DESC LIMIT 1)"""
+    SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {REACH}
+    AND +name GLOB '{LEASES.prefix}*' ORDER BY id DESC LIMIT 1)"""
 # Only these have a controller that is sure to exist. The operator of a custom resource may be absent.
 _WORKLOADS = " UNION ALL ".join(
     f"SELECT +id {_keys_of(path)} AND +id < ?1" for path in ("deployments", "replicasets", "statefulsets", "daemonsets")

@@ -58,7 +58,7 @@ class RecentStatement:
 
 
 class Recent:
-    """The last KEPT statements of a session, oldest first, whether they ran, failed or were declined."""
+    """The last statements of a session, oldest first, whether they ran, failed or were declined."""
 
     def __init__(self) -> None:
         self._done: deque[RecentStatement] = deque(maxlen=KEPT)

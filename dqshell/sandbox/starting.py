@@ -50,7 +50,7 @@ def _is_ready(node: SandboxNode, pid: int, offset: int) -> bool:
 
 
 def wait_until(condition: Callable[[], object], problem: str) -> None:
-    """Wait for a condition. Raises SandboxError with the text `problem` after START_LIMIT seconds."""
+    """Wait for a condition. Raises SandboxError with the text `problem` after START_LIMIT."""
     deadline = Deadline(START_LIMIT)
     while not condition():
         if not deadline.pause(_POLL):

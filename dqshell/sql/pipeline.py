@@ -19,7 +19,7 @@ from .script import DotCommand, Item
 # Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
 _MOST_QUERIES = 400
 _MOST_CHARACTERS = 1 << 14
-# While more than _MANY answers are still to come, let them gather. Waking up for each costs more than showing it.
+# While more than so many answers are to come, let them gather. Waking up for each costs more than showing it.
 _MANY = 30
 _PAUSE_PER_QUERY = 0.00003  # seconds; so short that the node should still have queries left after a pause
 _WORTHWHILE = 0.1  # the share of the outstanding answers that must come at once to justify another pause

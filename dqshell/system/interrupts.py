@@ -9,8 +9,8 @@ The effect of an interrupt depends on what the program is doing:
 
     before a statement is sent         Interrupted; not applied
     a statement that commits nothing   Interrupted; not applied. The connection is closed, and an open transaction lost
-    a statement that commits           `wait` gives the answer MOMENT more seconds. If it comes: applied, and the next
-                                       statement is Interrupted. If not: Abandoned; the outcome is unknown
+    a statement that commits           `wait` gives the answer MOMENT more. If it comes: applied, and
+                                       the next statement is Interrupted. If not: Abandoned; the outcome is unknown
     a result is being shown            Interrupted; the result is incomplete
     its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
     a change of the cluster            an error that tells which steps were done
@@ -20,8 +20,8 @@ The effect of an interrupt depends on what the program is doing:
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line
     the program starts                 it ends with exit code 130
-    the program neither waits          a second Ctrl-C, at least LATE seconds after the first, ends the program and
-      nor checks for one               reports what became of the running statement
+    the program neither waits          a second Ctrl-C, at least LATE after the first, ends the
+      nor checks for one               program and reports what became of the running statement
 
 Programs that use `dqshell.driver` have their own signal handlers. Python's raises KeyboardInterrupt. `Session.run` and
 the pages of a result turn it into the same errors; other functions let it pass.
@@ -174,7 +174,7 @@ def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
 
 
 def _end_if_ignored(noted: float) -> None:
-    """End the program if the interrupt that was noted at this time is still not handled after LATE seconds."""
+    """End the program if the interrupt that was noted at this time is still not handled after LATE."""
     _sleep(max(noted + LATE - monotonic(), 0.0))
     if _signals.noted == noted:
         os._exit(_signals.end())

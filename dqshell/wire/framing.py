@@ -18,9 +18,9 @@ FAILURE, SERVER, WELCOME, SERVERS, DB, STMT, RESULT, ROWS, EMPTY, FILES, METADAT
 
 MAX_SMALL = 1 << 20
 MAX_LARGE = 1 << 31
-"""The longest body in bytes that a FrameReader accepts: MAX_LARGE (2 GiB) for ROWS, where one row can hold several
-values of 1e9 bytes, and for FAILURE, which can have such rows in front of it; no limit for FILES, which is never held
-in memory; MAX_SMALL (1 MiB) for all others."""
+"""The longest body in bytes that a FrameReader accepts: MAX_LARGE (2 GiB) for ROWS, where one row can hold
+several values of 1e9 bytes, and for FAILURE, which can have such rows in front of it; no limit for FILES, which is
+never held in memory; MAX_SMALL (1 MiB) for all others."""
 
 _LIMITS = dict.fromkeys(range(METADATA + 1), MAX_SMALL) | {FAILURE: MAX_LARGE, ROWS: MAX_LARGE, FILES: 8 * 0xFFFFFFFF}
 _LARGE = (FAILURE, ROWS, FILES)

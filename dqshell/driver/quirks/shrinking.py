@@ -5,12 +5,13 @@ checkpoint, which it makes when its WAL has 1,000 pages. No request shows either
 danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
 
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
-                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see sessions/schema_changes.py).
+                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see
+                    sessions/schema_changes.py).
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
                     checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
                     come that far yet (see backups/followers.py).
 
-From _LARGEST_WAL pages on, no reader can have held it up: with such a WAL, the node would not have survived our
+From _LARGEST_WAL on, no reader can have held it up: with such a WAL, the node would not have survived our
 question (releases.DIES_OF_READERS).
 """
 
@@ -32,7 +33,7 @@ _LEAP = 1 << 20  # versions of the schema; far more than statements bring about
 _MOST_LEAPS = 2047  # the version has 31 bits
 
 GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
-"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT pages, so that we can tell later."""
+"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT, so that we can tell later."""
 
 _FIXED_SIZE = "PRAGMA auto_vacuum=NONE; VACUUM"
 

@@ -35,8 +35,8 @@ _STEADY = 50  # looks that have found a commit
 # An UPDATE can write the whole database without changing its size. So a few commits in a short time count as steady
 # writing, too, if the database is large enough for them to have written this many pages.
 _BURST_LOOKS, _BURST_SECONDS, _BURST_PAGES = 3, 10.0, 2500
-# So does a slower series, once it may have written _HALF. A pause of this many seconds ends a series, so that a program
-# can wait beside one that writes every 10 s.
+# So does a slower series, once it may have written _HALF. A pause of this many seconds ends a series,
+# so that a program can wait beside one that writes every 10 s.
 _RARE = 9.5
 
 
