@@ -22,6 +22,7 @@ from .services import Service
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
 # Columns such as secret_id only refer to a secret.
 _REFERENCE = re.compile(r"(^|_)(id|uuid|type|name)$")
+_PASSWORD_IN_URL = re.compile(r"://[^/@:]*:[^/@]+@")
 # The name of a field in JSON, at any depth, unless its value is empty.
 _FILLED_FIELD = re.compile(r'"([\w.-]+)"\s*:(?!\s*(?:""|null))')
 
@@ -214,10 +215,12 @@ class Application:
             return True
         if f"{table}.{column}" in self.secret_documents:
             fields = _FILLED_FIELD.findall(str(row.get(column)))
-            return any(field in self.secret_fields or _names_a_secret(field) for field in fields)
+            known = self.secret_fields + self.secret_settings
+            return any(field in known or _names_a_secret(field) for field in fields)
         if column == "value":  # a table of settings
             key = str(row.get("key", ""))
-            return key in self.secret_settings or bool(_SECRET.search(key))
+            has_password = "proxy" in key and _PASSWORD_IN_URL.search(str(row.get(column)))
+            return key in self.secret_settings or bool(has_password or _SECRET.search(key))
         return _names_a_secret(column)
 
     def members_sql(self, tables: Tables) -> str:

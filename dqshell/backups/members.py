@@ -184,8 +184,8 @@ class MemberCheck:
 
     def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
         advice = (
-            "Use a backup that was made with the present members, or bring back the old cluster with "
-            "`dqshell recover`, from an archive or from the files of one of its members."
+            "Use a backup that was made with the present members, or bring back the old cluster from an archive or "
+            f"from the files of one of its members: see `{shell_command('dqshell', 'recover', '--help')}`."
         )
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
             names = listed([member.name for member in saved.members if not member.is_pending])

@@ -66,9 +66,11 @@ class ConfigFile:
         return [f"{self.path}, line {line}: {text}" for line, text in sorted(numbered)]
 
     def drop_commands(self) -> bool:
-        """Forget the settings that can run programs. Returns whether there were any."""
+        """Forget what can run programs, as a query can with a dot-command. Returns whether there was any."""
         tables = [self.shell, *self.clusters.values()]
         dropped = [table.pop(key) for table in tables for key in ("startup", "pager") if table.get(key)]
+        dropped += self.queries
+        self.queries = {}
         return bool(dropped)
 
     @cached_property
@@ -90,6 +92,9 @@ class ConfigFile:
             return
         except RecursionError:
             yield "too deeply nested", 1
+            return
+        except ValueError:
+            yield "a number has too many digits", 1
             return
         sections: dict[str, Mapping[str, object]] = {name: {} for name in _SECTIONS}
         for section, value in document.items():

@@ -349,7 +349,7 @@ def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
 
 
 def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
-    """Forget `startup` and `pager`, which can run any program, if somebody else has a say in the file.
+    """Forget `startup`, `pager` and the queries, which can run any program, if another user can change the file.
 
     Returns a notice if there were any.
     """
@@ -363,7 +363,7 @@ def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> lis
         reason = why_others_can_change(file.path)
         remedy = f"let only root change the file and its folders, or {remedy}"
     if reason and file.drop_commands():
-        return [f"startup and pager in {file.path} are ignored, because {reason}. To use them, {remedy}."]
+        return [f"startup, pager and queries in {file.path} are ignored, because {reason}. To use them, {remedy}."]
     return []
 
 

@@ -167,6 +167,9 @@ def scratch_directory() -> str:
 
     if "TMPDIR" not in os.environ and os.access(_LARGE_DISK, os.W_OK):
         return _LARGE_DISK
+    chosen = os.environ.get("TMPDIR", "")
+    if os.path.isdir(chosen) and os.access(chosen, os.W_OK):  # if it is full, Python would take /tmp instead
+        return os.path.abspath(chosen)
     return gettempdir()
 
 

@@ -39,8 +39,17 @@ def _opening(path: Path, status: os.stat_result) -> str:
         return ""
     if status.st_mode & stat.S_IWOTH:
         return f"everybody may write {path}"
+    if status.st_mode & stat.S_IWGRP and _has_acl(path):  # the group's bits are then the limit for all whom it names
+        return f"an ACL may let other users write {path}"
     # Many systems give each user a group of their own, which may write their files.
     is_own_group = (status.st_uid, status.st_gid) == (os.geteuid(), os.getegid())
     if status.st_mode & stat.S_IWGRP and status.st_gid != 0 and not is_own_group:
         return f"group {status.st_gid} may write {path}"
     return ""
+
+
+def _has_acl(path: Path) -> bool:
+    try:
+        return "system.posix_acl_access" in os.listxattr(path)
+    except OSError:  # the file system has no extended attributes
+        return False

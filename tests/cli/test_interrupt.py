@@ -168,6 +168,7 @@ def test_a_write_is_known_to_be_applied_if_its_answer_comes_within_a_moment(
     assert "--resume-from 6" in done.stderr, done
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("options", [(), ("--exactly-once", "-y")])
 def test_an_interrupt_of_the_last_statement_that_is_applied_all_the_same_has_ended_nothing(
     options: tuple[str, ...], fresh_cluster: ClusterFactory

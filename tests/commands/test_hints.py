@@ -30,6 +30,7 @@ NOT_OPTIONS_OF_COMMANDS = (
     "kube.verdict._compaction",  # of k8s-dqlite
     "kube.verdict._crowds",  # of kubectl and the API server
     "applications.",  # of their own commands
+    "recovery.placing.",  # of mv and tar
     "render.settings.",  # of .mode and -f
     "sql.other_dialects._ADVICE",  # of the import that it writes
     "sql.resuming.shell_lines.",  # of the programs that a script runs
@@ -43,6 +44,9 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.framework.operator._taken_back", "--force"),  # `transfer` does not call it
     ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check
+    ("monitoring.examination._tests_not_made", "--prove"),  # the others say that these are options of `health`
+    ("monitoring.examination._tests_not_made", "--write"),
+    ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
 }
 
 

@@ -6,6 +6,7 @@ import json
 import os
 import pwd
 import shlex
+import struct
 from threading import get_ident
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -152,7 +153,7 @@ def test_a_signal_ends_check_at_the_next_cluster(root, monkeypatch):
     assert (done.code, reach.call_count) == (130, 1)
 
 
-COMMANDS = f"{PROD}startup = '.timer on'\n[shell]\npager = 'more'\n"
+COMMANDS = f"{PROD}startup = '.timer on'\n[shell]\npager = 'more'\n[queries]\nwho = '.shell id'\n"
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
 
 
@@ -168,9 +169,21 @@ def test_no_commands_are_taken_from_a_file_that_another_user_can_change(root, pa
     (root / path).chmod(mode)
     preferences = settings.Preferences({})
     assert (preferences.clusters, preferences.startup("prod"), preferences["pager"]) == (["prod"], [], None)
-    assert preferences.notices == [Facts("ignored", path)]
+    assert (preferences.queries, preferences.notices) == ({}, [Facts("ignored", path)])
     assert run(root, "config", "check").stderr == Facts("ignored", path)
     assert settings.Preferences({"DQSHELL_CONFIG": f"{root}{SYSTEM}"})["pager"] == "more"
+
+
+def test_no_commands_are_taken_from_a_file_that_an_acl_lets_another_user_write(root):
+    write(root, SYSTEM, COMMANDS)
+    owner, user, group, mask, others = (1, 6, -1), (2, 6, 54321), (4, 4, -1), (16, 6, -1), (32, 4, -1)  # tag, mode, id
+    acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in (owner, user, group, mask, others))
+    try:
+        os.setxattr(f"{root}{SYSTEM}", "system.posix_acl_access", acl)
+    except OSError:
+        pytest.skip("the file system has no ACLs")
+    preferences = settings.Preferences({})
+    assert (preferences["pager"], preferences.notices) == (None, [Facts("ignored", "ACL")])
 
 
 @as_root

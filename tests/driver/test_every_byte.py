@@ -326,9 +326,11 @@ QUERIES = {
 }
 
 
+@pytest.mark.timing  # after a pause, the session checks its leader on the same wire
 @pytest.mark.parametrize("name", QUERIES)
 def test_a_result_that_was_cut_off_is_called_incomplete(bench: Bench, name: str) -> None:
     session, query = bench.session, QUERIES[name]
+    rows_of(session, query.sql)  # whatever is asked only at first must not be counted
     wire = bench.wire(session)
     wire.arm()
     assert rows_of(session, query.sql) == (query.rows, None)

@@ -31,3 +31,10 @@ def test_only_the_folders_of_ended_processes_are_removed(tmp_path, monkeypatch):
     with scratch_folder():
         pass
     assert set(tmp_path.rglob("*")) == before
+
+
+def test_a_tmpdir_that_is_full_is_not_replaced_by_another_disk(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", "/tmp")  # Python's choice, after its test write has failed
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    with scratch_folder() as folder:
+        assert Path(folder).is_relative_to(tmp_path)

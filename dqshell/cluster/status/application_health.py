@@ -281,9 +281,10 @@ def _about_silent_leader(leader: Listed, application: Application, view: View) -
     )
     if application.home:  # which tells how it is installed
         cure += f". {application.service(application.home).with_quorum().restart_advice('There, run')}"
+    check = application.dqshell("health", "--write")
     return (
         f"the leader {leader.name} sends no heartbeats or cannot store them, or has sent none yet since an election or "
-        f"a restore. Check again in {_rounded(leader.state.heartbeat.threshold)}, with --write. The cause was not "
+        f"a restore. In {_rounded(leader.state.heartbeat.threshold)}, run `{check}`. The cause was not "
         f"checked. {advise_restart(view, view.leader, cure, is_fault_seen=False)}"
     )
 

@@ -19,6 +19,7 @@ from ...cluster.status.lookup import find_node
 from ...errors import Error, ExitCode, InterfaceError
 from ...output.console import Console
 from ...recovery.soundness import check_file
+from ...system.atomic_file import explained
 from ...system.compression import ending_of
 from ...system.progress import ignore
 from ...system.scratch_folder import remove_abandoned_folders
@@ -129,6 +130,8 @@ def verify_file(console: Console, path: str) -> Result:
             "--verify cannot read standard input, because it compares a backup with the manifest beside it",
             advice=f"To check a backup from a pipe, run: {dry_run}",
         )
+    with explained("read", path, sudo=True):  # otherwise, the error would be about its manifest
+        os.stat(path)
     unchecked: list[str] = []
     with unpacked(path, console.progress) as plain:
         manifest = verify(path, console.progress, unchecked.append, plain)

@@ -86,7 +86,9 @@ def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, nam
     unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
     for key in unreadable:
         path = str(values[key])
-        yield _Finding((f"{key}: cannot read {where_from(path)}", ("clusters", name, key)), _is_denied(path))
+        is_denied = _is_denied(path)
+        cause = "permission denied" if is_denied else "no such file"
+        yield _Finding((f"{key}: cannot read {where_from(path)}: {cause}", ("clusters", name, key)), is_denied)
     if "servers" in values and not unreadable:
         # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
         trial = Call(call.environment, {})

@@ -193,6 +193,8 @@ def _check_for_a_file(call: Call, word: str) -> None:
     advice = "If you mean a database of a cluster, name the cluster with -s or -C."
     if os.path.isdir(word):
         advice = "To open a node's data directory, name it with --directory, and then the database."
+    elif os.path.isfile(word) and not os.access(word, os.R_OK):
+        advice = f"Try sudo. {advice}"
     raise ConfigurationError(why_not_sqlite_file(word), advice=advice)
 
 

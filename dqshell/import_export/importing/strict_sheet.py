@@ -27,6 +27,7 @@ _NAMESPACES = {
 # Only inside a tag, because the text of a cell may have the same words.
 _TAG_WITH_NAMESPACE = re.compile(rb"<[^<>]*http://purl\.oclc\.org/ooxml/[^<>]*>")
 _LONG_TIME = re.compile(rb'( t="d"[^<>]*>(?:<f[^<>]*/>|<f[^<>]*>[^<]*</f>)?<v>)([\d-]+T)?(\d\d:\d\d:\d\d)(\.\d{4,})')
+_LONG_DURATION = re.compile(rb'( t="d"[^<>]*>(?:<f[^<>]*/>|<f[^<>]*>[^<]*</f>)?<v>PT(?:\d+H)?(?:\d+M)?)(\d+\.\d{4,})S')
 
 
 def is_strict(workbook: ZipFile) -> bool:
@@ -43,7 +44,8 @@ def translate(workbook: ZipFile, file: BinaryIO) -> None:
             if name.endswith((".xml", ".rels")):
                 with workbook.open(name) as strict, copy.open(name, "w") as usual:
                     for piece in _pieces(strict):
-                        usual.write(_LONG_TIME.sub(_rounded, _TAG_WITH_NAMESPACE.sub(_renamed, piece)))
+                        renamed = _TAG_WITH_NAMESPACE.sub(_renamed, piece)
+                        usual.write(_LONG_DURATION.sub(_rounded_duration, _LONG_TIME.sub(_rounded, renamed)))
 
 
 def _pieces(part: IO[bytes]) -> Iterator[bytes]:
@@ -67,6 +69,11 @@ def _renamed(match: re.Match[bytes]) -> bytes:
     for strict, usual in _NAMESPACES.items():
         tag = tag.replace(strict, usual)
     return tag
+
+
+def _rounded_duration(match: re.Match[bytes]) -> bytes:
+    """A duration in whole milliseconds. With more digits, openpyxl would drop its seconds."""
+    return b"%b%.3fS" % (match[1], float(match[2]))
 
 
 def _rounded(match: re.Match[bytes]) -> bytes:

@@ -45,6 +45,13 @@ def test_texts_numbers_and_times_are_imported(cluster, database, tmp_path, monke
     assert rows == f"{ROW[0]},1.5,2024-02-29,2024-03-01 08:30:00,08:30:00\n" * 20
 
 
+def test_a_duration_with_many_digits_keeps_its_seconds(cluster, database, tmp_path):
+    servers = "-s", cluster.addresses[0]
+    path = save(tmp_path / "a.xlsx", {**AS_EXCEL_WRITES, b">08:29:59.9999999999968050<": b">PT26H30M44.9999999999S<"})
+    assert within(*servers, "import", "--yes", database, path, "--table", "t").code == 0
+    assert within(*servers, database, "SELECT DISTINCT e FROM t").stdout == "26:30:45\n"
+
+
 def test_a_workbook_without_sheets_says_so(cluster, database, tmp_path):
     path = save(tmp_path / "a.xlsx", {b"<sheets>": b"<!--", b"</sheets>": b"-->"})
     done = within("-s", cluster.addresses[0], "import", "--yes", database, path, "--table", "t")
