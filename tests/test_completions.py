@@ -51,7 +51,7 @@ def complete(line: str, **variables: str) -> list[str]:
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nodes on a busy machine have more time to answer than somebody who presses Tab gives them."""
-    monkeypatch.setattr(completion, "_LIMIT", LIMIT)
+    monkeypatch.setattr(completion, "_CLUSTER_WAIT_SECONDS", LIMIT)
 
 
 def until(expected: object, ask: Callable[[], object]) -> None:

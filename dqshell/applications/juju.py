@@ -157,7 +157,7 @@ def _key_pair_in(path: str) -> dict[str, Setting]:
         return {}
     demand(path)
     try:
-        content = yaml.safe_load(small_files.read(path, small_files.YAML))
+        content = yaml.safe_load(small_files.read(path, small_files.MAX_YAML_BYTES))
     except (OSError, yaml.YAMLError):
         return {}
     if not isinstance(content, dict):

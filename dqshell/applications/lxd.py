@@ -46,20 +46,21 @@ if TYPE_CHECKING:
 
 _LOCAL = "local.db"
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
-_PENDING = 1  # in nodes.state
-_PHASES = {0: Phase.IN_SERVICE, _PENDING: Phase.IN_SERVICE, 2: Phase.EVACUATED}  # by nodes.state
-_MEMBER_IDENTITY = 3  # in identities.type
-_OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
+_PENDING_STATE = 1  # in nodes.state
+_PHASES = {0: Phase.IN_SERVICE, _PENDING_STATE: Phase.IN_SERVICE, 2: Phase.EVACUATED}  # by nodes.state
+_MEMBER_IDENTITY_TYPE = 3  # in identities.type
+_OFFLINE_THRESHOLD_SECONDS = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
-_CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
+_MIN_CONTROL_PLANE_MEMBERS = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
 _LINK = CertificateLink("identities_certificates", "identity_id", "certificate_id", certificates="certificates")
 _IDENTITIES = Identities(
     table="nodes",
     trust=(
-        TrustTable("identities", "identifier", _LINK, member_type=_MEMBER_IDENTITY, was_run=False),  # since LXD 6.8
+        # Since LXD 6.8.
+        TrustTable("identities", "identifier", _LINK, member_type=_MEMBER_IDENTITY_TYPE, was_run=False),
         # LXD 5.21 to 6.7 has them as JSON.
-        TrustTable("identities", "identifier", "metadata", member_type=_MEMBER_IDENTITY, was_run=False),
+        TrustTable("identities", "identifier", "metadata", member_type=_MEMBER_IDENTITY_TYPE, was_run=False),
         TrustTable("certificates", "fingerprint", "certificate", member_type=2),  # LXD 5.0, and Incus
     ),
     dependents=frozenset(
@@ -181,7 +182,7 @@ class _Family(Application):
         return Listed(
             str(name),
             str(address),
-            is_pending=state == _PENDING,
+            is_pending=state == _PENDING_STATE,
             version=version,
             certificate=TrustTable.pem_in(certificate),
             roles=frozenset(int(role) for role in (roles or "").split(",") if role),
@@ -214,7 +215,7 @@ class _Family(Application):
 
     def how_to_forget(self, member: Listed, is_lost: bool) -> str:
         """Delete the row of a pending member, for which `cluster remove` finds no such member."""
-        sql = f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}"
+        sql = f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING_STATE}"
         return f"run: {self.dqshell(self.database, sql)}"
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
@@ -276,7 +277,7 @@ class _Lxd(_Family):
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
         voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
         losing = [address for address in addresses if address not in voting]
-        if len(voting) < _CONTROL_PLANE or not losing:
+        if len(voting) < _MIN_CONTROL_PLANE_MEMBERS or not losing:
             return ""
         return f"{' and '.join(losing)} cannot vote without the role control-plane, which {', '.join(voting)} have"
 
@@ -325,7 +326,9 @@ def _heartbeat(last: float | None, leader_now: float, threshold: int | None) -> 
     # The leader stamps heartbeats by its own clock, and each member judges them by its own. So if the leader's clock
     # is behind, they look fresh only there, and all other members count everybody as offline.
     now = time()
-    return Heartbeat(max(leader_now, now) - last, threshold or _OFFLINE_THRESHOLD, clock_offset=now - leader_now)
+    return Heartbeat(
+        max(leader_now, now) - last, threshold or _OFFLINE_THRESHOLD_SECONDS, clock_offset=now - leader_now
+    )
 
 
 def _failure_domain_sql(tables: Tables) -> str:

@@ -300,7 +300,8 @@ def _read_member(path: str) -> Listed:
     import yaml
 
     try:
-        content = yaml.load(small_files.read(path, small_files.YAML), yaml.BaseLoader)  # a name such as 007 is text
+        # A name such as 007 is text.
+        content = yaml.load(small_files.read(path, small_files.MAX_YAML_BYTES), yaml.BaseLoader)
         return Listed(str(content["name"]), str(content["address"]), certificate=str(content.get("certificate", "")))
     except (yaml.YAMLError, KeyError, TypeError):
         raise OSError(errno.EINVAL, "it has no name and address", path) from None
@@ -314,7 +315,7 @@ def _address_line(address: str) -> str:
 def _write_address(path: str, address: str) -> None:
     """Replace the address in daemon.yaml, or in a file of the truststore. Raises OSError."""
     line = _address_line(address).encode()
-    text = re.sub(rb"(?m)^address:.*$", lambda _: line, small_files.read(path, small_files.YAML))
+    text = re.sub(rb"(?m)^address:.*$", lambda _: line, small_files.read(path, small_files.MAX_YAML_BYTES))
     with open(path, "wb") as file:
         file.write(text)
         file.flush()

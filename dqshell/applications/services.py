@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from ..system.shell_command import shell_command, tool_command
 
-GRACE_SECONDS = 20  # for LXD or Incus to stop by itself, before it is killed
+STOP_GRACE_SECONDS = 20  # for LXD or Incus to stop by itself, before it is killed
 _READY_SECONDS = 600  # for LXD to be ready again; Debian's unit allows as much
 
 
@@ -86,10 +86,18 @@ def _lxd_unit(name: str) -> Service:
     """
     restart = ("systemctl", "restart", name)
     start = (*restart, "--no-block")
-    ask = ("timeout", str(GRACE_SECONDS), "systemctl", "stop", f"{name}.socket", name, "--job-mode=ignore-requirements")
+    ask = (
+        "timeout",
+        str(STOP_GRACE_SECONDS),
+        "systemctl",
+        "stop",
+        f"{name}.socket",
+        name,
+        "--job-mode=ignore-requirements",
+    )
     kill = ("systemctl", "kill", "--kill-who=main", "-s", "KILL", name)  # systemd before 252 lacks --kill-whom
     stop = f"{shlex.join(ask)} || {shlex.join(kill)}"
-    effect = f"Instances keep running, but the daemon is killed if it needs more than {GRACE_SECONDS} s to stop."
+    effect = f"Instances keep running, but the daemon is killed if it needs more than {STOP_GRACE_SECONDS} s to stop."
     return Service(
         start=shell_command(*start),
         stop=shell_command("sh", "-c", stop),

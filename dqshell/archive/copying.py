@@ -24,8 +24,8 @@ from ..errors import Error
 from ..history.log import elections, open_log
 from ..history.outline import read_effect
 from ..recovery.data_places import DataPlace
-from ..recovery.file_times import SLACK
-from ..recovery.packed import LAST
+from ..recovery.file_times import SLACK_SECONDS
+from ..recovery.packed import END_INDEX
 from ..recovery.packed_file import Mark
 from ..system.atomic_file import explained
 from ..system.log import Logger
@@ -151,8 +151,8 @@ class _Copier:
         name = next(segment.file for segment in self.reader.segments if segment.first <= first <= segment.last)
         time = self.files.modified(name)
         self.write_entries(name, self.waiting, time)
-        has_run_backwards = self.mark and time < self.mark.time - SLACK
-        if time > now() + SLACK or has_run_backwards:
+        has_run_backwards = self.mark and time < self.mark.time - SLACK_SECONDS
+        if time > now() + SLACK_SECONDS or has_run_backwards:
             self.copied.notes[:] = [f"a clock is or was wrong: the times around entry {first} are estimates"]
         self.copied.new += len(self.waiting)
         self.waiting = []
@@ -195,14 +195,14 @@ class _Copier:
         young = [segment.first for segment in self.chain.used if self.is_young(segment.file)]
         begin = self.chain.first
         if self.store.files.bases(runs[0]):
-            begin = min(young, default=LAST)
+            begin = min(young, default=END_INDEX)
         for first, last in [(begin, runs[0][0].first - 1), *gaps]:
             if max(first, self.chain.first) <= last:
                 self.fill(max(first, self.chain.first), last)
 
     def is_young(self, name: str) -> bool:
         """Whether a file of the node is so recent that --keep would not remove its copy."""
-        return self.files.modified(name) > self.oldest + SLACK
+        return self.files.modified(name) > self.oldest + SLACK_SECONDS
 
     def fill(self, first: int, last: int) -> None:
         """Copy those of the entries from `first` to `last` that the node has."""
@@ -352,7 +352,7 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
 def _fingerprints(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
     """Return the fingerprints of a node's entries, and those of the archive from the same entry on."""
     theirs = read_directory(files).entries
-    ours = read_directory(store.files.during(min(theirs, default=0), LAST)).entries
+    ours = read_directory(store.files.during(min(theirs, default=0), END_INDEX)).entries
     return theirs, ours or _entries_after_gap(store)
 
 

@@ -24,7 +24,7 @@ from ..system.atomic_file import AtomicFile, explained
 from ..wording import listed, readable_size
 from .setbacks import setbacks, staying
 
-_LARGEST_FILE_BYTES = 16_000_000  # a folder of settings may also have a program or an image in it
+_MAX_FILE_BYTES = 16_000_000  # a folder of settings may also have a program or an image in it
 _PEM_KEY = b"PRIVATE KEY-----"
 
 
@@ -126,7 +126,7 @@ class LiveMember:
             return False
         path = os.path.join(self._root, name)
         with explained("read", path):
-            return os.path.getsize(path) > _LARGEST_FILE_BYTES
+            return os.path.getsize(path) > _MAX_FILE_BYTES
 
     def _demand_access(self, names: Iterable[str]) -> None:
         """A file in a folder that we may not read must not pass for a removed one. Raises Error."""
@@ -142,7 +142,7 @@ class LiveMember:
             if name in self._application.files.databases:
                 content = copy_database(path)
             else:
-                content = small_files.read(path, _LARGEST_FILE_BYTES)
+                content = small_files.read(path, _MAX_FILE_BYTES)
         return SavedFile(content, status.st_mode & 0o777, owner_name(status))
 
     def _notes(self, old: SavedMember | None, new: SavedMember, with_keys: bool, path: str) -> MemberNotes:
@@ -160,7 +160,7 @@ class LiveMember:
         if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
             notes.reminders.append(f"in {self._root}, {_in_words(others)}. That matters only if the member uses it")
         if new.withheld and with_keys:
-            limit = readable_size(_LARGEST_FILE_BYTES)
+            limit = readable_size(_MAX_FILE_BYTES)
             notes.reminders.append(f"left out, because unreadable or larger than {limit}: {listed(new.withheld)}")
         elif new.withheld and (old is None or old.withheld != new.withheld):
             notes.reminders.append(

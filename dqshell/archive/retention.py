@@ -12,8 +12,8 @@ from .survey import survey
 
 _log = Logger(__name__)
 
-_MOST_KEPT = 8192  # entries that a node keeps, unless its program sets fewer
-_MEASURABLE = 1024  # entries from which on their rate means something
+_MAX_TRAILING_ENTRIES = 8192  # entries that a node keeps, unless its program sets fewer
+_MIN_ENTRIES_FOR_RATE = 1024
 
 
 def why_too_seldom(node: Folder, every: int | None, last: int, before: int | None) -> str:
@@ -28,11 +28,11 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
     count = last - reach.first + 1
     seconds = reach.until - reach.begun
     if reach.first == 1:  # it has removed nothing yet, so we know only the most that it will keep
-        if count < _MEASURABLE:
+        if count < _MIN_ENTRIES_FOR_RATE:
             return ""
-        if count < _MOST_KEPT:  # at the same rate, so many entries last longer
-            seconds *= _MOST_KEPT / count
-            count = _MOST_KEPT
+        if count < _MAX_TRAILING_ENTRIES:  # at the same rate, so many entries last longer
+            seconds *= _MAX_TRAILING_ENTRIES / count
+            count = _MAX_TRAILING_ENTRIES
     if every is not None and 2 * every > seconds:
         return f"--every {every} is too long an interval: the node keeps entries for about {duration(seconds)}"
     if before is not None and 2 * (last - before) > count:

@@ -12,21 +12,21 @@ from zlib import crc32
 
 from ..data_directory.metadata import RaftMetadata, encode_metadata
 from ..data_directory.names import META, ClosedSegment, closed_segments, snapshot_names
-from ..data_directory.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
+from ..data_directory.segments import COMMAND, FIRST_BATCH_OFFSET, Entry, encode_head, read_batches, read_command
 from ..data_directory.source import ByteSource, checksum
 from ..errors import Error
 from ..history.outline import Outline
-from ..recovery.file_times import SLACK
-from ..recovery.packed import LAST, SUFFIX, PackedFolder, is_packed
+from ..recovery.file_times import SLACK_SECONDS
+from ..recovery.packed import END_INDEX, SUFFIX, PackedFolder, is_packed
 from ..recovery.packed_file import Mark, pack
 from ..recovery.saved_member import MEMBER
 from ..system.atomic_file import AtomicFile, explained, lock
 
-_MERGED = 64  # small segments that become one
-_LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is
+_SEGMENTS_PER_MERGE = 64
+_LARGE_SEGMENT_BYTES = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is
 _LOST_AND_FOUND = "lost+found"  # a new file system has it, and still counts as empty
 _TERM = RaftMetadata(1, 0, 0)  # the archive's only metadata file, in which only the term changes
-_LEFT_FOR_READERS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
+_KEEP_MERGED_SECONDS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
 
 MOVE_IT = "Move that file out of the archive. The next run copies it again, if the node still has its entries."
 
@@ -160,18 +160,18 @@ class Store:
         for segment in reversed(segments):
             length = self.files.size(segment.file)
             is_before_gap = small and segment.last + 1 != small[-1].first
-            if length >= _LARGE or is_before_gap:
+            if length >= _LARGE_SEGMENT_BYTES or is_before_gap:
                 break
             small.append(segment)
             size += length
         small.reverse()
-        if len(small) >= _MERGED or (len(small) > 1 and size >= _LARGE):
+        if len(small) >= _SEGMENTS_PER_MERGE or (len(small) > 1 and size >= _LARGE_SEGMENT_BYTES):
             marks = [mark for segment in small for mark in self.files.marks(segment.file)]
-            size -= FIRST_BATCH * (len(small) - 1)  # only the first keeps the bytes before its first batch
+            size -= FIRST_BATCH_OFFSET * (len(small) - 1)  # only the first keeps the bytes before its first batch
             name = f"{small[0].first:016}-{small[-1].last:016}"
             self.write(name, size, self._join_segments(small), marks, self._join_outlines(small))
         for merged in set(self._all_segments()).difference(segments):
-            if now() - os.stat(self._path_of(merged.file)).st_mtime > _LEFT_FOR_READERS:
+            if now() - os.stat(self._path_of(merged.file)).st_mtime > _KEEP_MERGED_SECONDS:
                 os.unlink(self._path_of(merged.file))
 
     def _all_segments(self) -> list[ClosedSegment]:
@@ -184,7 +184,7 @@ class Store:
         for segment in segments:
             with self.files.source(segment.file) as source:
                 yield from source.pieces(offset, source.size)
-            offset = FIRST_BATCH
+            offset = FIRST_BATCH_OFFSET
 
     def _join_outlines(self, segments: Iterable[ClosedSegment]) -> bytes:
         """Return the outline of the segment that `_join_segments` makes of these."""
@@ -194,7 +194,7 @@ class Store:
                 for batch in read_batches(source):
                     for entry in batch.entries(0):
                         outline.add(source, entry, entry.at + shift)
-                shift += source.size - FIRST_BATCH
+                shift += source.size - FIRST_BATCH_OFFSET
         return outline.encode()
 
     def remove_before(self, time: float) -> bool:
@@ -214,9 +214,13 @@ class Store:
 
         One wrong time must not remove what is young. So the segments before the snapshot must be as old.
         """
-        first_young = LAST
+        first_young = END_INDEX
         for segment in self.files.segments():
-            marks = [mark for mark in self.files.marks(segment.file) if time + SLACK < mark.time <= now() + SLACK]
+            marks = [
+                mark
+                for mark in self.files.marks(segment.file)
+                if time + SLACK_SECONDS < mark.time <= now() + SLACK_SECONDS
+            ]
             if marks:
                 first_young = marks[0].entry
                 break

@@ -13,7 +13,7 @@ from ..data_directory.names import ClosedSegment
 from ..recovery.packed import SUFFIX, PackedFolder
 from .accepted_gaps import accepted_among
 
-_AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one
+_SEGMENTS_AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ def part_of(files: PackedFolder, run: Sequence[ClosedSegment]) -> EntryRange:
     """Describe a run of segments. Raises OSError."""
     first, last = run[0].first, run[-1].last
     bases = files.bases(run)
-    ends = sorted({*run[:_AT_EACH_END], *run[-_AT_EACH_END:]})
+    ends = sorted({*run[:_SEGMENTS_AT_EACH_END], *run[-_SEGMENTS_AT_EACH_END:]})
     times = list(files.times(segment for segment in ends if segment.file).values())
     if not times:  # the node had only a snapshot
         times = [min(files.modified(snapshot.file), now()) for snapshot in bases] or [0.0]

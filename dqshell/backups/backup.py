@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, BinaryIO
 
 from .. import __version__
 from ..cluster.status.target import Target
-from ..data_directory.header import SCHEMA_VERSION
+from ..data_directory.header import SCHEMA_VERSION_OFFSET
 from ..data_directory.pages import SizeCollector
-from ..data_directory.source import PIECE
+from ..data_directory.source import PIECE_BYTES
 from ..driver import Connection
 from ..errors import Error, ProgrammingError, Refused
 from ..recovery.packed import PackedFolder
@@ -156,7 +156,7 @@ def back_up(
             connection.close()  # only then does the node free its own copy
             _merge_wal(main.partial, progress)
             # A SELECT with a wrong database name leaves an empty file.
-            if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION)):
+            if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION_OFFSET)):
                 raise no_database(connection, database)
         finally:
             for leftover in (wal_path, main.partial + "-shm", main.partial + "-journal"):
@@ -323,7 +323,7 @@ def _size_and_digest(path: str, progress: ReportProgress) -> tuple[int, str]:
     size = 0
     progress(f"computing the checksum of {path}")
     with explained("read", path), open(path, "rb") as file:
-        while piece := file.read(PIECE):
+        while piece := file.read(PIECE_BYTES):
             raise_if_interrupted()
             size += len(piece)
             digest.update(piece)

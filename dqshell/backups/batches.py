@@ -23,8 +23,8 @@ from .unfinished import UNFINISHED, how_to_clean_up, restore_command
 
 _log = Logger(__name__)
 
-_QUICK_TO_INDEX = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
-_AFTER_INTERRUPT = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
+_MAX_LATE_INDEX_ROWS = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
+_INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
 
 
 class Batches:
@@ -47,7 +47,9 @@ class Batches:
         self._saved = saved
         # An index that grows with the rows is slow, and makes many large commits instead of one. But creating that of
         # a very large table afterwards would take too long.
-        self._early = [index for index in self._source.indexes if self._source.count(index.table) > _QUICK_TO_INDEX]
+        self._early = [
+            index for index in self._source.indexes if self._source.count(index.table) > _MAX_LATE_INDEX_ROWS
+        ]
         self._late = [index for index in self._source.indexes if index not in self._early]
 
     def run(self, old_size: int, made_tokens: bool) -> None:
@@ -117,7 +119,7 @@ class Batches:
             cause = Interrupted("interrupted")
         exit_code = self._exit_code(cause)
         if exit_code in (ExitCode.INTERRUPTED, ExitCode.NO_LEADER):
-            self._session.hurry(_AFTER_INTERRUPT)
+            self._session.hurry(_INTERRUPT_CLEANUP_SECONDS)
         database = self._session.database
         advice = [cause.advice] if cause.advice and cause.exit_code in (ExitCode.FAILED, ExitCode.REFUSED) else []
         try:

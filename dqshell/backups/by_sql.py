@@ -27,14 +27,15 @@ from ..wire.rows import Rows
 from ..wire.values import Params
 from .locked_copy import store
 
-_PIECE = 4000  # bytes of the file in one result
-_PIECES_AT_ONCE = 256  # queries in one round trip
+_PIECE_BYTES = 4000  # bytes of the file in one result
+_PIECES_PER_ROUND_TRIP = 256
 # A piece may reach into the next page. Parameters: the page, the place in it, and the bytes from each of the two pages.
 _READ_PIECE = """SELECT (SELECT substr(data, ?2, ?3) FROM sqlite_dbpage WHERE pgno = ?1) AS _,
     (SELECT substr(data, 1, ?4) FROM sqlite_dbpage WHERE pgno = ?1 + 1) AS _"""
 
-_WIDE = 250  # stored pages in a row of the result; a server sends each row by itself, which costs more than a page
-_AT_ONCE = 8 * _WIDE  # stored pages in a result; an interrupt waits for its end
+# Stored pages in a row of the result; a server sends each row by itself, which costs more than a page.
+_PAGES_PER_ROW = 250
+_PAGES_PER_RESULT = 8 * _PAGES_PER_ROW  # stored pages in a result; an interrupt waits for its end
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
 _STORED_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
 _ALL_PAGES = Subquery("SELECT data FROM sqlite_dbpage", 1)
@@ -106,7 +107,7 @@ def copy_pages_if_idle(leader: Connection, file: BinaryIO, copied: Copied) -> bo
 
 def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[list[object]]:
     """The content of the database, as the pieces that each round trip brings."""
-    length = min(_PIECE, page_size)
+    length = min(_PIECE_BYTES, page_size)
 
     def request_for(offset: int) -> QuerySql:
         page, place = divmod(offset, page_size)
@@ -114,8 +115,8 @@ def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[lis
         return QuerySql(0, _READ_PIECE, (page + 1, place + 1, in_this_page, length - in_this_page))
 
     offsets = range(0, pages * page_size, length)
-    for first in range(0, len(offsets), _PIECES_AT_ONCE):
-        requests = [request_for(offset) for offset in offsets[first : first + _PIECES_AT_ONCE]]
+    for first in range(0, len(offsets), _PIECES_PER_ROUND_TRIP):
+        requests = [request_for(offset) for offset in offsets[first : first + _PIECES_PER_ROUND_TRIP]]
         leader.foresee(*[(request, 0) for request in requests])
         pieces: list[object] = []
         for request in requests:
@@ -128,10 +129,10 @@ def _copy_stored_pages(leader: Connection, file: BinaryIO, copied: Copied) -> No
     """These results may be large, because a query of a temporary table is no reader of the database."""
     size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
     [(pages, page_size)] = _fetch_all(leader, f"SELECT * FROM {size_table}")
-    wide = min(_WIDE, pages)
+    wide = min(_PAGES_PER_ROW, pages)
     sql = _PAGES.format(wide, ",".join(_STORED_PAGE.format(table=page_table, number=number) for number in range(wide)))
-    for first in range(1, pages + 1, _AT_ONCE):
-        for rows in _query(leader, sql, (first, min(first + _AT_ONCE - 1, pages))):
+    for first in range(1, pages + 1, _PAGES_PER_RESULT):
+        for rows in _query(leader, sql, (first, min(first + _PAGES_PER_RESULT - 1, pages))):
             for row in rows:
                 _write_pages(file, row)
             copied(file.tell(), pages * page_size)

@@ -10,7 +10,7 @@ from shutil import copyfileobj
 from tempfile import TemporaryFile
 
 from ..data_directory.header import MAGIC
-from ..data_directory.source import PIECE
+from ..data_directory.source import PIECE_BYTES
 from ..errors import Error
 from ..system import compression
 from ..system.atomic_file import AtomicFile, explained, scratch_space
@@ -26,7 +26,7 @@ def compress(backup: AtomicFile, progress: ReportProgress) -> None:
         return
     with explained("write", backup.path), TemporaryFile(dir=os.path.dirname(backup.path) or ".") as packed:
         with open(backup.partial, "rb") as plain, compression.compressing(backup.path, packed) as packer:
-            while piece := plain.read(PIECE):
+            while piece := plain.read(PIECE_BYTES):
                 raise_if_interrupted()
                 packer.write(piece)
                 progress(f"compressing {backup.path}: {plain.tell() >> 20} MiB")
@@ -92,7 +92,7 @@ def _content_of(path: str, name: str) -> Generator[bytes]:
     try:
         with open(path, "rb") as file, compression.unpacking(file) as content:
             yield content.read(len(MAGIC))
-            while piece := content.read(PIECE):
+            while piece := content.read(PIECE_BYTES):
                 yield piece
     except Exception as reason:  # each library has its own errors
         raise Error(f"{name} cannot be unpacked: {reason}") from None

@@ -29,7 +29,7 @@ from ..driver.node.crashes import during_copy, may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
-from ..driver.quirks.shrinking import CHECKPOINT, Shape
+from ..driver.quirks.shrinking import CHECKPOINT_PAGES, Shape
 from ..driver.quirks.write_lock import when_unlocked
 from ..driver.routing.cluster_cache import Databases
 from ..driver.routing.databases import apply_log, found_by, may_confuse
@@ -53,7 +53,7 @@ from ..system import clock
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.deadline import Deadline
 from ..system.log import Logger
-from ..system.progress import PREPARING, ReportProgress, Throttle
+from ..system.progress import FIRST_BYTE_WAIT_SECONDS, ReportProgress, Throttle
 from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
 from ..wording import readable_size
@@ -62,9 +62,9 @@ from .followers import Followers, leader_for
 
 _log = Logger(__name__)
 
-_PAUSE = 0.1  # seconds before the voters are asked again
-_BUSY = 5  # SQLite's code
-_NO_DATABASE = 1002  # dqlite's code
+_VOTER_POLL_SECONDS = 0.1
+_SQLITE_BUSY = 5
+_NO_DATABASE_CODE = 1002  # dqlite's code
 _NEEDS_MEMORY = "A node needs as much free memory as the database has."
 _OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe risks the crash."
 
@@ -154,7 +154,7 @@ def fetch(
             raise crash.amended(advice=f"{crash.advice} {_NEEDS_MEMORY}") from None
         raise ReadCutOff(incomplete.message, node=connection.address, advice="Run it again.") from error
     except ProgrammingError as error:
-        if error.code != _NO_DATABASE:
+        if error.code != _NO_DATABASE_CODE:
             raise
         raise no_database(connection, database) from None
     _log.debug("received %d bytes of the main file and %d of the WAL from %s", *sizes, connection.address)
@@ -176,7 +176,7 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
         if connection.closed or deadline.has_passed:
             raise _not_leading(connection, doubt)
         progress(f"waiting for a majority to confirm the leader: {doubt}")
-        clock.sleep(_PAUSE)
+        clock.sleep(_VOTER_POLL_SECONDS)
 
 
 def _why_not_leader(connection: Connection, cluster: Target) -> str:
@@ -238,7 +238,7 @@ class _Copy:
         self._begun = begun
         self._options = options
         self._throttle = Throttle()
-        self._preparing = options.preparing or max(connection.timeout, PREPARING)
+        self._preparing = options.preparing or max(connection.timeout, FIRST_BYTE_WAIT_SECONDS)
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
@@ -294,7 +294,7 @@ class _Copy:
         answer = self._connection.ask(QuerySql(0, "SELECT 1"))
         if not isinstance(answer, Failure):
             return None
-        if answer.code == _BUSY:
+        if answer.code == _SQLITE_BUSY:
             raise Busy(answer.message, code=answer.code, node=self._connection.address)
         return answer
 
@@ -360,14 +360,14 @@ class _Copy:
             if shape.is_large and not shape.may_await_checkpoint:
                 return None
             has_pages = sends_pages(leader)
-            if has_pages and shape.pages >= CHECKPOINT:
+            if has_pages and shape.pages >= CHECKPOINT_PAGES:
                 if copy_pages_if_idle(leader, main, self._tell):
                     return self._sizes_after_sql()
                 shape = Shape.of(leader)  # that commit may have been a VACUUM
             if shape.is_large or not (has_pages or (shape.danger and rows_to)):
                 self._refuse_if_unsafe(shape)
                 return None
-            with_lock = shape.pages >= CHECKPOINT
+            with_lock = shape.pages >= CHECKPOINT_PAGES
             if with_lock:
                 self._announce_lock(shape)
                 leader.timeout = self._preparing
@@ -406,7 +406,7 @@ class _Copy:
         file = files[0]
         connection.timeout = self._preparing
         for event in connection.dump(self._database):
-            connection.timeout = self._silence  # only the first byte may take as long as PREPARING
+            connection.timeout = self._silence  # only the first byte may take FIRST_BYTE_WAIT_SECONDS
             if isinstance(event, bytes):
                 try:
                     done += file.write(event)

@@ -7,7 +7,7 @@ from functools import partial
 from itertools import chain, islice
 
 from ..driver.bulk.batch import MAX_PARAMS, Row
-from ..driver.bulk.insert import ROWS, SIZE, Bulk
+from ..driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ..driver.bulk.pack import size_of
 from ..sqltext.statement import Statement
 from ..system.progress import Throttle
@@ -15,8 +15,8 @@ from .contents import Contents
 from .restoring_session import RestoringSession
 from .sqlite_file import StoredTable
 
-_WIDE_ROWS = 50  # in a batch, if each has more than MAX_PARAMS values
-_PAGE = 4096  # bytes that even the smallest table or index adds to a commit
+_WIDE_ROWS_PER_BATCH = 50  # in a batch, if each has more than MAX_PARAMS values
+_PAGE_BYTES = 4096  # bytes that even the smallest table or index adds to a commit
 
 
 class SharedBatch:
@@ -29,7 +29,7 @@ class SharedBatch:
 
     def add(self, piece: Callable[[], None], size: int) -> None:
         """Add work that writes about so many bytes. It is repeated if its transaction is lost."""
-        if self._size + size > SIZE:
+        if self._size + size > MAX_BATCH_BYTES:
             self.flush()
         self._pieces.append(piece)
         self._size += size
@@ -69,13 +69,13 @@ class Filling:
         """
         insert = partial(self._insert, table.name, table.columns, prefix)
         rows = self._rows(table.name, table.columns)
-        first, size = [], _PAGE
+        first, size = [], _PAGE_BYTES
         for row in rows:
             first.append(row)
-            size += max(size_of(row), SIZE // ROWS)  # which also limits the number of rows
-            if size >= SIZE:
+            size += max(size_of(row), MAX_BATCH_BYTES // MAX_BATCH_ROWS)  # which also limits the number of rows
+            if size >= MAX_BATCH_BYTES:
                 insert(chain(first, rows))
-                return SIZE
+                return MAX_BATCH_BYTES
         if first:
             shared.add(partial(insert, first), size)
         return size
@@ -107,7 +107,7 @@ class Filling:
             for row in batch:
                 self._session.run(insert, row)
 
-        while batch := list(islice(rows, _WIDE_ROWS)):
+        while batch := list(islice(rows, _WIDE_ROWS_PER_BATCH)):
             if self._session.transaction.in_progress:
                 send(batch)
             else:

@@ -12,16 +12,16 @@ stand-by gives no such sign, and is only given the time.
 from __future__ import annotations
 
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
-from ..driver.quirks.shrinking import CHECKPOINT, Shape, how_to_rule_out_lag
+from ..driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_rule_out_lag
 from ..errors import Abandoned, DatabaseError, Interrupted
 from ..system import clock
 from ..system.deadline import Deadline
 
-ELECTION_TIMEOUT = 7.0  # seconds; dqlite's default is between 3 and 6, and is checked twice a second
+ELECTION_TIMEOUT_SECONDS = 7.0  # dqlite's default is between 3 and 6, and is checked twice a second
 
-_FAR_BEYOND = 3 * CHECKPOINT  # pages
-_POLL = 0.1  # seconds
-_STEP = 5.0  # seconds for a voter to answer
+_FAR_BEYOND_CHECKPOINT_PAGES = 3 * CHECKPOINT_PAGES
+_POLL_SECONDS = 0.1
+_VOTER_ANSWER_SECONDS = 5.0
 
 
 def leader_for(follower: Connection) -> str:
@@ -35,7 +35,7 @@ def leader_for(follower: Connection) -> str:
     roles = {member.address: member.role for member in members}
     if roles.get(follower.address) != STANDBY:
         return ""
-    network = Network(min(follower.timeout, _STEP), follower.dial)
+    network = Network(min(follower.timeout, _VOTER_ANSWER_SECONDS), follower.dial)
     for voter in (address for address, role in roles.items() if role == VOTER):
         try:
             with network.connect_to_member(voter, members) as connection:
@@ -62,15 +62,15 @@ class Followers:
                 f"not checked: whether a follower lags behind a VACUUM of {database!r}; a copy could crash such a "
                 f"node. {how_to_rule_out_lag()}"
             )
-        deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT))
-        if shape.pages >= _FAR_BEYOND:
+        deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT_SECONDS))
+        if shape.pages >= _FAR_BEYOND_CHECKPOINT_PAGES:
             return True
         try:
             while leader_for(follower):
                 if deadline.has_passed:
                     return True
                 self._listener.waiting(f"giving {follower.address} {deadline.left:.0f} s to catch up")
-                clock.sleep(_POLL)
+                clock.sleep(_POLL_SECONDS)
             return False
         finally:
             self._listener.waiting("")

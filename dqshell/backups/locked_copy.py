@@ -13,8 +13,8 @@ from ..driver.quirks.write_lock import take_write_lock
 from ..errors import Busy, DatabaseError, Error
 from ..sqltext.subquery import Subquery
 
-_LOCK_WAIT = 30.0  # seconds
-_NO_FILE = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
+_LOCK_WAIT_SECONDS = 30.0
+_FILE_ERROR_CODES = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
 
 
 def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
@@ -23,12 +23,12 @@ def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
     # Never in memory, because a node's allocator keeps what is freed.
     leader.exec("PRAGMA temp_store=FILE")
     try:
-        take_write_lock(leader, _LOCK_WAIT, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
+        take_write_lock(leader, _LOCK_WAIT_SECONDS, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
     except Busy as error:
-        advice = f"Others have kept the write lock for {_LOCK_WAIT:g} s, and nothing was read. Run it again."
+        advice = f"Others have kept the write lock for {_LOCK_WAIT_SECONDS:g} s, and nothing was read. Run it again."
         raise error.amended(advice=advice, statement=None) from None
     except DatabaseError as error:
-        if (error.code or 0) & 0xFF not in _NO_FILE:
+        if (error.code or 0) & 0xFF not in _FILE_ERROR_CODES:
             raise
         raise Error(
             f"{leader.address} cannot store a copy of the database in its temporary directory: {error.reason}",

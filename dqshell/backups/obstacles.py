@@ -18,7 +18,7 @@ from ..system.shell_command import remote_command
 from .companions import reading_options
 from .unfinished import is_incomplete
 
-_MOST_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
+_SQLITE_MAX_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
 
 
 class Obstacle(NamedTuple):
@@ -82,7 +82,7 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
             yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name}", advice)
         elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
             yield Obstacle(f"the name of table {name}, or of one of its columns, is not UTF-8", _from_archive())
-        elif table.hidden_rowid and len(table.writable_columns) >= _MOST_COLUMNS:
+        elif table.hidden_rowid and len(table.writable_columns) >= _SQLITE_MAX_COLUMNS:
             yield Obstacle(f"table {name} has too many columns to be copied with its rowids", _from_archive())
     for name in (definition.name for definition in definitions if definition.is_virtual):
         try:

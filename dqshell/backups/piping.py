@@ -9,7 +9,7 @@ from io import BufferedReader
 from typing import BinaryIO, TextIO
 
 from ..data_directory.header import MAGIC
-from ..data_directory.source import PIECE
+from ..data_directory.source import PIECE_BYTES
 from ..errors import Error
 from ..system.atomic_file import explained, scratch_space
 from ..system.compression import is_compressed
@@ -47,12 +47,12 @@ def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) ->
             write_leaving_room(file, piece)
             progress(f"reading {name}: {file.tell() >> 20} MiB")
             with explained("read", name):
-                piece = stream.read(PIECE)
+                piece = stream.read(PIECE_BYTES)
 
 
 def send(file: BinaryIO, stdout: TextIO) -> None:
     """Write a file to standard output. Raises OutputFailed, BrokenPipeError."""
-    while piece := file.read(PIECE):
+    while piece := file.read(PIECE_BYTES):
         raise_if_interrupted()
         try:
             stdout.buffer.write(piece)

@@ -36,10 +36,10 @@ from .unfinished import UNFINISHED, is_marker
 
 _log = Logger(__name__)
 
-LARGEST = 16 << 20
+MAX_ONE_TRANSACTION_BYTES = 16 << 20
 """The largest size in bytes that is restored in one transaction."""
 
-ROOM = 450 << 20
+MAX_OLD_AND_NEW_BYTES = 450 << 20
 """The size in bytes beyond which old and new content together must not make a database grow.
 
 It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, no node can be sent more than 500 MiB.
@@ -47,9 +47,9 @@ It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, n
 
 CLEANING_UP = "drop the tables of unfinished restores"
 
-_FULL = 1  # as a value of auto_vacuum
-_WORTH_SAVING = 1.1  # how many times larger a swap must leave the database for us to name the other way
-_NAMED = 10  # tables that a message names
+_AUTO_VACUUM_FULL = 1
+_NOTABLE_SIZE_RATIO = 1.1  # how many times larger a swap must leave the database for us to name the other way
+_MAX_NAMED_TABLES = 10
 
 
 def plan(
@@ -68,7 +68,9 @@ def plan(
         if not source.is_piped:
             look = shell_command("dqshell", "--directory", source.path)
             advice += f" To look into the file without restoring it, run:\n  {look}"
-        raise Refused(f"database {session.database!r} is not empty: it has {listed(present, _NAMED)}", advice=advice)
+        raise Refused(
+            f"database {session.database!r} is not empty: it has {listed(present, _MAX_NAMED_TABLES)}", advice=advice
+        )
     return Restore(source, Contents(source, is_backup, progress), session, present, force)
 
 
@@ -121,7 +123,7 @@ class Restore:
         self.contents = contents
         self.database = session.database
         self.replaces = list(replaces)
-        self.in_batches = source.size > LARGEST
+        self.in_batches = source.size > MAX_ONE_TRANSACTION_BYTES
         self.unfinished = unfinished_restores(session)
         self._force = force
         self._plain = session
@@ -146,12 +148,12 @@ class Restore:
             self._old_size = int(str(self._session.value(f"SELECT old_size FROM {self.unfinished[0]}") or 0))
 
     def _why_no_swap(self) -> str:
-        if not self.in_batches or not self.replaces or self._old_size <= LARGEST:
+        if not self.in_batches or not self.replaces or self._old_size <= MAX_ONE_TRANSACTION_BYTES:
             return ""
-        if self._auto_vacuum == _FULL:
+        if self._auto_vacuum == _AUTO_VACUUM_FULL:
             return f"{self.database} has auto_vacuum, which would move all new pages in one commit"
         both = self._old_size + self.source.size
-        if both > max(ROOM, self._size):
+        if both > max(MAX_OLD_AND_NEW_BYTES, self._size):
             return f"the old and the new content together would make {self.database} grow to {both >> 20} MiB"
         return ""
 
@@ -163,7 +165,7 @@ class Restore:
 
     def growth(self) -> Iterator[str]:
         """How large a restore in batches leaves the database, and what stays of the old content."""
-        if not self.in_batches or not self.replaces or self._auto_vacuum == _FULL:
+        if not self.in_batches or not self.replaces or self._auto_vacuum == _AUTO_VACUUM_FULL:
             return
         # Free pages are used first. The file's rows may need fewer pages than they have there.
         least = max(self._size, self.source.size)
@@ -178,7 +180,7 @@ class Restore:
             yield f"{self.database} will grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
         rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
         yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"
-        if after > least * _WORTH_SAVING:
+        if after > least * _NOTABLE_SIZE_RATIO:
             yield (
                 f"with --save-first, it would have about {readable_size(least)}. That saves the old content to a file "
                 "and drops it first, so programs find no tables until the end"
@@ -192,7 +194,7 @@ class Restore:
         manner = "in batches" if self.in_batches else "in one transaction"
         text = f"{self.source.name} ({content}) will be restored into {self.database}, {manner}"
         if self.replaces:
-            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _NAMED)}"
+            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _MAX_NAMED_TABLES)}"
         return text
 
     def steps(self) -> Iterator[str]:
@@ -212,8 +214,9 @@ class Restore:
         """What the user risks with it."""
         if self.contents.harmful:
             yield (
-                f"some values in {listed(self.contents.harmful, _NAMED)} do not fit the declared type. They are "
-                "restored as they are, and dqshell can read them. But a server crashes when another client selects "
+                f"some values in {listed(self.contents.harmful, _MAX_NAMED_TABLES)} do not fit the declared type. "
+                "They are restored as they are, and dqshell can read them. "
+                "But a server crashes when another client selects "
                 "them: BOOLEAN takes only integers, and DATE, DATETIME and TIMESTAMP only integers and text"
             )
         if self.source.may_miss_its_wal:

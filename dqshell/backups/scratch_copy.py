@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any
 
 from ..data_directory.damage import Damaged
-from ..data_directory.header import JOURNAL_MODE
+from ..data_directory.header import JOURNAL_MODE_OFFSET
 from ..data_directory.pages import read_wal
 from ..data_directory.source import ByteSource
 from ..driver import Connection, Result
@@ -24,8 +24,8 @@ from ..system.progress import ReportProgress
 from ..wire.rows import Form, Page, compiled
 from .dump import CopyOptions, fetch
 
-_PAGE_BYTES = 1 << 16  # in one page of rows
-_PAGE_ROWS = 1000
+_RESULT_PAGE_BYTES = 1 << 16
+_RESULT_PAGE_ROWS = 1000
 
 
 class Unreadable(Error):
@@ -70,7 +70,7 @@ def _merge(wal: ByteSource, main: PageFile) -> None:
     except Damaged as error:
         raise Error(f"the copy of the database cannot be read: {error.what}") from None
     main.flush()
-    main.put(b"\1\1", JOURNAL_MODE)  # there is no WAL any more
+    main.put(b"\1\1", JOURNAL_MODE_OFFSET)  # there is no WAL any more
 
 
 def _as_a_server_sends_it(text: bytes) -> str:
@@ -117,7 +117,7 @@ class _CompiledResult(Result):
     def _next_body(self) -> bytes | None:
         raise_if_interrupted()
         with _reading():
-            body: bytes | None = self._module.encode(self._cursor, _PAGE_BYTES)
+            body: bytes | None = self._module.encode(self._cursor, _RESULT_PAGE_BYTES)
         return body
 
     def _decode(self, body: bytes) -> Page:
@@ -132,7 +132,7 @@ def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
         for row in cursor:
             page.append(row)
             size += len(marshal.dumps(row))  # the quickest way to measure values of any type
-            if size >= _PAGE_BYTES or len(page) == _PAGE_ROWS:
+            if size >= _RESULT_PAGE_BYTES or len(page) == _RESULT_PAGE_ROWS:
                 raise_if_interrupted()
                 yield page
                 page, size = [], 0

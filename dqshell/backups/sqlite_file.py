@@ -7,7 +7,7 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
-from ..data_directory.header import HEADER_SIZE, JOURNAL_MODE, MAGIC, page_count, page_size
+from ..data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ..driver import Value
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import Error
@@ -24,7 +24,7 @@ Result = TypeVar("Result")
 
 _SIZE = ("page_count", "freelist_count", "page_size")
 _SETTINGS = ("user_version", "application_id")
-_OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
+_MIN_SQLITE_VERSION = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
 class EditRejected(Error):
@@ -187,12 +187,12 @@ def _restored_columns(table: Table) -> list[str]:
 def _lacks_wal(path: str) -> bool:
     """Whether the file needs a WAL beside it while it is open, and has none."""
     with open(path, "rb") as file:
-        return os.pread(file.fileno(), 2, JOURNAL_MODE) == b"\2\2" and not os.path.lexists(beside(path, "-wal"))
+        return os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) == b"\2\2" and not os.path.lexists(beside(path, "-wal"))
 
 
 def _open(path: str, name: str) -> sqlite3.Connection:
     """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
-    if sqlite3.sqlite_version_info < _OLDEST:
+    if sqlite3.sqlite_version_info < _MIN_SQLITE_VERSION:
         raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this needs 3.37 or newer")
     with explained("read", path), open(path, "rb") as file:
         header = file.read(HEADER_SIZE)

@@ -19,10 +19,18 @@ from ..version import commit
 
 _log = Logger(__name__)
 
-KEPT = 20  # files; older ones are removed
+MAX_KEPT_FILES = 20  # older ones are removed
 
 # When Python itself raises one of these, its text has only the names of types, attributes and variables.
-_ABOUT_CODE = (AttributeError, ImportError, IndexError, NameError, RecursionError, TypeError, ZeroDivisionError)
+_ERRORS_WITHOUT_USER_DATA = (
+    AttributeError,
+    ImportError,
+    IndexError,
+    NameError,
+    RecursionError,
+    TypeError,
+    ZeroDivisionError,
+)
 
 
 class BugReports:
@@ -73,7 +81,7 @@ class BugReports:
 
     def _summary(self, error: BaseException) -> str:
         name = type(error).__name__
-        is_safe = isinstance(error, _ABOUT_CODE) and _is_from_python(error)
+        is_safe = isinstance(error, _ERRORS_WITHOUT_USER_DATA) and _is_from_python(error)
         if (is_safe or self._with_values) and str(error):
             return f"{name}: {error}"
         return name
@@ -117,6 +125,6 @@ def _store(report: str) -> str:
 def _remove_old_files(folder: str) -> None:
     """Make room for one more file. Their names begin with the time."""
     names = sorted((name for name in os.listdir(folder) if name.endswith(".txt")), reverse=True)
-    for name in names[KEPT - 1 :]:
+    for name in names[MAX_KEPT_FILES - 1 :]:
         with suppress(OSError):  # another run may have been faster
             os.unlink(os.path.join(folder, name))

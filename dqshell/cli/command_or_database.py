@@ -17,9 +17,10 @@ from ..config import settings
 from ..driver.routing.cluster_cache import Databases
 from ..system.interrupts import wait
 
-_AS_OLD_AS_DIRECTORY = ("archive", "compare", "history", "report")  # commands of the release that brought --directory
-_WAIT_FOR_INPUT = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
-_PEEK_SIZE = 4096  # bytes
+# Commands of the release that brought --directory.
+_RELEASED_WITH_DIRECTORY_OPTION = ("archive", "compare", "history", "report")
+_INPUT_WAIT_SECONDS = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
+_PEEK_BYTES = 4096
 
 
 def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
@@ -28,7 +29,7 @@ def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
     options = set(parsed.meta[ORDER])
     words = parsed.args
     has_unknown_option = "--" not in arguments and any(word.startswith("-") for word in words)
-    has_newer_option = "directory" in options and name in _AS_OLD_AS_DIRECTORY
+    has_newer_option = "directory" in options and name in _RELEASED_WITH_DIRECTORY_OPTION
     if has_unknown_option or has_newer_option:  # no script for an earlier release can have these
         return False
     if not options.isdisjoint(("execute", "read")):
@@ -37,7 +38,7 @@ def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
         return _is_sql(words[0]) and not os.path.exists(words[0])
     # If such a database is known, input is probably on its way, however long its generator takes.
     is_known = Databases(settings.databases()).has_anywhere(name)
-    timeout = None if is_known else _WAIT_FOR_INPUT
+    timeout = None if is_known else _INPUT_WAIT_SECONDS
     beginning = _peek_at_input(stdin, timeout)
     return _is_sql(beginning.decode("utf-8-sig", "replace"))
 
@@ -56,7 +57,7 @@ def _peek_at_input(stdin: BinaryIO, timeout: float | None) -> bytes:
         descriptor = stdin.fileno()
         mode = os.fstat(descriptor).st_mode
         if stat.S_ISREG(mode):
-            return os.pread(descriptor, _PEEK_SIZE, os.lseek(descriptor, 0, os.SEEK_CUR))
+            return os.pread(descriptor, _PEEK_BYTES, os.lseek(descriptor, 0, os.SEEK_CUR))
     except OSError:
         return b""
     if not (stat.S_ISFIFO(mode) and wait(descriptor, POLLIN, timeout)):
@@ -65,7 +66,7 @@ def _peek_at_input(stdin: BinaryIO, timeout: float | None) -> bytes:
 
     # tee(2) copies from one pipe to another without consuming anything. Python has no function for it.
     reader, writer = os.pipe()
-    CDLL(None).tee(descriptor, writer, c_size_t(_PEEK_SIZE), os.SPLICE_F_NONBLOCK)
+    CDLL(None).tee(descriptor, writer, c_size_t(_PEEK_BYTES), os.SPLICE_F_NONBLOCK)
     os.close(writer)
     with open(reader, "rb") as copy:
         return copy.read()

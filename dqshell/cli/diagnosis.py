@@ -12,7 +12,7 @@ from ..driver.node.exchange import Exchange
 from ..driver.node.trace_file import TraceFile
 from ..errors import ConfigurationError, reason_of
 
-_REMEMBERED = 1000  # messages
+_MAX_REMEMBERED_MESSAGES = 1000
 
 
 class _Handler(logging.Handler):
@@ -29,7 +29,7 @@ class _Handler(logging.Handler):
         # and must not hold up a thread that keeps a node safe meanwhile.
         line = self.format(record)
         is_repeated = record.message in self._seen
-        if len(self._seen) >= _REMEMBERED:
+        if len(self._seen) >= _MAX_REMEMBERED_MESSAGES:
             self._seen.clear()
         self._seen.add(record.message)
         self._show(record.levelname.lower(), line, is_repeated)

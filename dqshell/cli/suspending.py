@@ -23,7 +23,7 @@ from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors import Cancelled, reason_of
 from ..system import clock, interrupts
 
-_QUIET = 0.5  # seconds of delay that need no message
+_NOTICE_AFTER_SECONDS = 0.5
 _HARM = "a query that stays open can crash the node"
 
 
@@ -77,7 +77,7 @@ class Suspending:
         try:
             for keeper in keepers:
                 while self._asked and not keeper.store_result():
-                    if clock.monotonic() - self._asked > _QUIET:
+                    if clock.monotonic() - self._asked > _NOTICE_AFTER_SECONDS:
                         self._explain_delay()
                 if self._asked and keeper.release_snapshot("dqshell was suspended"):
                     self._notice(

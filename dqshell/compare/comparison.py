@@ -29,10 +29,10 @@ from ..system import clock
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.deadline import Deadline
 from ..system.progress import ReportProgress
-from .evidence import HOLE, Evidence, Mark, Verdict
+from .evidence import MISSING_PAGE_HASH, Evidence, Mark, Verdict
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
 
-_PAUSE = 0.1  # seconds between two copies
+_COPY_PAUSE_SECONDS = 0.1
 _COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
 
 
@@ -72,7 +72,7 @@ class _NodeCopy(Pages):
         for piece in main.pieces(0, main.size):
             self.hashes.extend([hash(piece[start : start + size]) for start in range(0, len(piece), size)])
         for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
-            self.hashes.extend([HOLE] * (number - len(self.hashes)))
+            self.hashes.extend([MISSING_PAGE_HASH] * (number - len(self.hashes)))
             self.hashes[number - 1] = hash(page)
             self.put(page, (number - 1) * size)
         # The database may have shrunk in the WAL. Only the header of its newest first page has the real size.
@@ -145,7 +145,7 @@ class Comparison:
             except DatabaseError as error:  # of the leader, which may have lost the leadership
                 if deadline.has_passed or not may_ask_another(error):
                     raise
-            clock.sleep(_PAUSE)
+            clock.sleep(_COPY_PAUSE_SECONDS)
 
     def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, deadline: Deadline) -> bool:
         """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
@@ -153,7 +153,7 @@ class Comparison:
         has_leader = self._copy_node(address, node, leader)
         was_ready = has_leader and bool(node.hashes)
         evidence = Evidence(node.hashes, leader.hashes, has_leader, lambda: free_pages(leader.read))
-        pause = _PAUSE
+        pause = _COPY_PAUSE_SECONDS
         why_no_mark = ""
         while not evidence.is_same:
             self._look(address, node, leader, evidence, pause)
@@ -167,7 +167,7 @@ class Comparison:
                 _record_verdict(result, verdict, evidence, node, leader, why_no_mark)
                 break
             if evidence.is_up_to_date:
-                pause = _PAUSE
+                pause = _COPY_PAUSE_SECONDS
             else:
                 pause = _longer_pause(pause, time_left)
         return was_ready
@@ -260,7 +260,7 @@ def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _Node
 
 def _longer_pause(pause: float, time_left: float) -> float:
     """The next pause for a node that lags: each copy keeps it busy. The next look must still end near the deadline."""
-    longest = max(time_left / _COPIES_PER_LOOK, _PAUSE)
+    longest = max(time_left / _COPIES_PER_LOOK, _COPY_PAUSE_SECONDS)
     return min(2 * pause, longest)
 
 

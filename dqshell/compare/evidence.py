@@ -40,11 +40,11 @@ from itertools import zip_longest
 
 from .lag import Hashes, LagSigns
 
-LOOKS = 5
+CONFIRMING_LOOKS = 5
 """How many looks confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
 the wrong moments."""
 
-HOLE = 0
+MISSING_PAGE_HASH = 0
 """Stands for the hash of a page that a copy lacks, although it has later ones. Old servers leave such holes after they
 have found their WAL damaged."""
 
@@ -122,7 +122,7 @@ class Evidence:
         if mark is Mark.APPLIED:
             # The node may have caught up only now, so the earlier looks do not count. If nobody else writes, no page
             # can alternate, and one more look is enough.
-            self._confirmations = LOOKS - 1 if self._is_leader_idle else 0
+            self._confirmations = CONFIRMING_LOOKS - 1 if self._is_leader_idle else 0
 
     def verdict(self, is_time_over: bool) -> Verdict:
         """The verdict after the last look or mark, by the table at the top of this file."""
@@ -132,7 +132,7 @@ class Evidence:
         is_being_confirmed = self.is_up_to_date and bool(self.lasting)
         must_end = is_time_over and not is_being_confirmed
         is_stuck = must_end and not self._signs.is_catching_up
-        if self.lasting and (self._confirmations >= LOOKS or is_stuck):
+        if self.lasting and (self._confirmations >= CONFIRMING_LOOKS or is_stuck):
             return self._verdict_on_suspect(is_time_over)
         if must_end:
             return Verdict.LAGS
@@ -143,7 +143,7 @@ class Evidence:
             return Verdict.NEEDS_MARK
         if self._mark is Mark.MISSED:
             return Verdict.LAGS
-        if self._mark is Mark.APPLIED or self._signs.looks_with_new_page >= LOOKS:
+        if self._mark is Mark.APPLIED or self._signs.looks_with_new_page >= CONFIRMING_LOOKS:
             return Verdict.DIFFERS
         if is_time_over:
             return Verdict.DIFFERS_OR_LAGS
@@ -157,6 +157,6 @@ class Evidence:
 
 def _hash_of(copy: Hashes, number: int) -> int | None:
     """The hash of a page; None if the copy lacks it."""
-    if number > len(copy) or copy[number - 1] == HOLE:
+    if number > len(copy) or copy[number - 1] == MISSING_PAGE_HASH:
         return None
     return copy[number - 1]

@@ -9,11 +9,11 @@ from struct import error as struct_error
 
 from ..history.changes import Change, RowChanges
 from ..history.moment import Pages
-from ..history.schema import ROOT, Unreadable
+from ..history.schema import SCHEMA_ROOT_PAGE, Unreadable
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 
-_MOST_DECODED = 1000  # pages whose rows are compared
+_MAX_DECODED_PAGES = 1000  # pages whose rows are compared
 
 
 @dataclass
@@ -34,12 +34,12 @@ def describe_difference(result: Compared, numbers: Sequence[int], own: Pages, ot
     """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
     result.state = DIFFERS
     result.pages = len(numbers)
-    pages = {number: own.read(number) for number in numbers[:_MOST_DECODED]}
+    pages = {number: own.read(number) for number in numbers[:_MAX_DECODED_PAGES]}
     with closing(other):
         roots = dict.fromkeys(other.trees.root_of(number) for number in pages)
-        owners = [other.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
+        owners = [other.schema.by_root.get(root) for root in roots if root not in (0, SCHEMA_ROOT_PAGE)]
         places = [f"{owner.kind} {owner.name}" for owner in owners if owner is not None]
-        if ROOT in roots:
+        if SCHEMA_ROOT_PAGE in roots:
             places.append("the schema")
         if 0 in roots:  # overflow pages belong to no tree
             places.append("long values")

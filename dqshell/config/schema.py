@@ -15,8 +15,8 @@ from typing import TypeGuard
 Setting = str | float | bool
 
 
-_LONGEST = 1e6  # seconds that timers can take
-_ANY = 1 << 63
+_MAX_TIMER_SECONDS = 1e6
+_MAX_NUMBER = 1 << 63
 
 
 @dataclass(eq=False)
@@ -34,7 +34,7 @@ class SettingType:
     of: type = str
     _: KW_ONLY
     choices: Sequence[str] = ()
-    limits: tuple[float, float] = (0, _LONGEST)
+    limits: tuple[float, float] = (0, _MAX_TIMER_SECONDS)
     pattern: str = ""
     is_path: bool = False
 
@@ -105,10 +105,10 @@ def _is_list_of_texts(value: object) -> TypeGuard[list[str]]:
     return isinstance(value, list) and bool(value) and all(isinstance(one, str) and one for one in value)
 
 
-def number(least: float, most: float = _ANY, of: type = float) -> SettingType:
+def number(least: float, most: float = _MAX_NUMBER, of: type = float) -> SettingType:
     """A number in this range."""
     what = "a whole number" if of is int else "a number"
-    words = f"{what} from {least:g} to {most:g}" if most < _ANY else f"{what}, {least:g} or more"
+    words = f"{what} from {least:g} to {most:g}" if most < _MAX_NUMBER else f"{what}, {least:g} or more"
     return SettingType(words, of, limits=(least, most))
 
 

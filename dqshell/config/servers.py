@@ -79,7 +79,7 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
     import yaml  # slow to import
 
     try:
-        entries = yaml.safe_load(small_files.read(path, small_files.YAML))
+        entries = yaml.safe_load(small_files.read(path, small_files.MAX_YAML_BYTES))
     except OSError as error:
         hint = "Try sudo." if isinstance(error, PermissionError) else None
         raise ConfigurationError(f"cannot read {path}: {reason_of(error)}", advice=hint) from None

@@ -16,7 +16,7 @@ from .damage import CutOff, Damaged
 from .source import checksum
 
 FORMAT = 1
-MOST = 1 << 20
+MAX_MEMBER_LIST_BYTES = 1 << 20
 """The longest list of members in a snapshot, in bytes."""
 
 _SNAPSHOT = Struct("<4Q")
@@ -74,7 +74,7 @@ def decode_snapshot_meta(data: bytes) -> Configuration:
     form, crc, index, length = _SNAPSHOT.unpack_from(data)
     if form != FORMAT:
         raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
-    if not 0 < length <= MOST:
+    if not 0 < length <= MAX_MEMBER_LIST_BYTES:
         raise Damaged(f"a list of members of {length} bytes", 24)
     end = _SNAPSHOT.size + length
     if end > len(data):

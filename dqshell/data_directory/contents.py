@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from .damage import Damaged, is_about_this_process
 from .files import Folder
-from .segments import COMMAND, FIRST_BATCH, DamagedBatch, Entry, read_batch, read_command, read_format
+from .segments import COMMAND, FIRST_BATCH_OFFSET, DamagedBatch, Entry, read_batch, read_command, read_format
 from .source import ByteSource
 
-MOST_DAMAGED = 20
+MAX_DAMAGED_BATCHES = 20
 """After this many damaged batches, the rest of a segment is not read."""
 
 
@@ -70,9 +70,9 @@ def read_contents(files: Folder, name: str) -> Contents:
 
 
 def _read_batches(source: ByteSource, contents: Contents) -> None:
-    offset = FIRST_BATCH
+    offset = FIRST_BATCH_OFFSET
     damaged = 0
-    while damaged <= MOST_DAMAGED:
+    while damaged <= MAX_DAMAGED_BATCHES:
         try:
             batch = read_batch(source, offset)
             contents.items += [_read_item(source, entry) for entry in batch.entries(0)]

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from .chain import chain
-from .configuration import MOST, decode_configuration, decode_snapshot_meta
+from .configuration import MAX_MEMBER_LIST_BYTES, decode_configuration, decode_snapshot_meta
 from .contents import fingerprint
 from .damage import DELETED, CutOff, Damaged, Finding, finding
 from .description import DataDirectory, Position, Snapshot
@@ -211,7 +211,7 @@ class _DirectoryReader:
             if not has_meta:
                 raise Damaged("the file is missing", 0, "missing")
             with self.files.open(name.file + META) as file:
-                configuration = decode_snapshot_meta(file.read(MOST + 32))
+                configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
         except (Damaged, OSError) as error:
             self.damaged(name.file + META, error)
             sound = False

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
 
-_TRIES = 1000  # to see all files at one moment
-_MOST_BELOW = 10_000  # files and subfolders to search; a program may keep many of its own there
+_MAX_LISTING_ATTEMPTS = 1000  # to see all files at one moment
+_MAX_SEARCHED_PATHS = 10_000  # files and subfolders to search; a program may keep many of its own there
 
 
 class Folder:
@@ -62,7 +62,7 @@ class Folder:
             except OSError:
                 paths.append(folder)
                 continue
-            if folder and len(paths) + len(waiting) + len(inside) > _MOST_BELOW:
+            if folder and len(paths) + len(waiting) + len(inside) > _MAX_SEARCHED_PATHS:
                 paths.append(folder)
                 continue
             waiting += [f"{folder}{name}/" for name in inner if not is_our_copy(name)]
@@ -133,7 +133,7 @@ class HeldFolder(Folder):
 
     def _hold(self) -> None:
         """Open all files of the node. Begin again if it has renamed, added or deleted one in the meantime."""
-        for _ in range(_TRIES):
+        for _ in range(_MAX_LISTING_ATTEMPTS):
             raise_if_interrupted()
             names = super().names()
             with suppress(FileNotFoundError):

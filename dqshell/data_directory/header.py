@@ -4,12 +4,13 @@ MAGIC = b"SQLite format 3\0"
 HEADER_SIZE = 100
 
 # The offsets of fields. Numbers are big-endian.
-JOURNAL_MODE = 18  # 2 bytes: 1 and 1 with a journal, 2 and 2 with a WAL
-COUNTER = 24  # 4 bytes; increases with each transaction. SQLite forgets the pages that it has read when this changes
-FREE_LIST = 32  # 4 bytes: the first page of the list
-SCHEMA_VERSION = 40  # 4 bytes
-AUTO_VACUUM = 52  # 4 bytes; 0 unless the database shrinks by itself
-ENCODING = 59  # 1 byte
+JOURNAL_MODE_OFFSET = 18  # 2 bytes: 1 and 1 with a journal, 2 and 2 with a WAL
+# 4 bytes; increases with each transaction. SQLite forgets the pages that it has read when this changes.
+CHANGE_COUNTER_OFFSET = 24
+FREE_LIST_OFFSET = 32  # 4 bytes: the first page of the list
+SCHEMA_VERSION_OFFSET = 40  # 4 bytes
+AUTO_VACUUM_OFFSET = 52  # 4 bytes; 0 unless the database shrinks by itself
+ENCODING_OFFSET = 59  # 1 byte
 
 
 def page_size(first_page: bytes) -> int:
@@ -25,10 +26,13 @@ def page_count(first_page: bytes) -> int:
 
 def is_older(first_page: bytes, other: bytes) -> bool:
     """Whether a first page cannot have followed the other one: the database is smaller, and no VACUUM explains it."""
-    if not 0 < page_count(first_page) < page_count(other) or any(other[AUTO_VACUUM : AUTO_VACUUM + 4]):
+    if not 0 < page_count(first_page) < page_count(other) or any(other[AUTO_VACUUM_OFFSET : AUTO_VACUUM_OFFSET + 4]):
         return False
     # A VACUUM increases the version of the schema. The numbers are big-endian, so their bytes can be compared.
-    return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4] <= other[SCHEMA_VERSION : SCHEMA_VERSION + 4]
+    return (
+        first_page[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4]
+        <= other[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4]
+    )
 
 
 def database_size(first_page: bytes) -> int:

@@ -9,14 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from .chain import Chain
-from .contents import MOST_DAMAGED
+from .contents import MAX_DAMAGED_BATCHES
 from .damage import CutOff, Damaged, Finding, Loss, entries, finding
 from .files import Folder
 from .names import ClosedSegment
 from .repeats import Repeats
 from .segments import (
     COMMAND,
-    FIRST_BATCH,
+    FIRST_BATCH_OFFSET,
     Batch,
     DamagedBatch,
     Entry,
@@ -116,14 +116,14 @@ class LogReader:
                 if not size:
                     raise Damaged("the file is empty", 0, "empty")
                 read_format(source)
-                offset = FIRST_BATCH
+                offset = FIRST_BATCH_OFFSET
                 damaged = 0
                 while offset < size and not (segment.is_cut and self.next > segment.last):
                     try:
                         batch = read_batch(source, offset)
                     except DamagedBatch as error:
                         damaged += 1
-                        if damaged > MOST_DAMAGED:
+                        if damaged > MAX_DAMAGED_BATCHES:
                             raise Damaged("so much is damaged that the rest was not read", offset) from None
                         batch = error.batch
                         if self.next + batch.count > segment.first:  # damage to skipped entries does not matter
@@ -182,19 +182,19 @@ class LogReader:
         skipped = 0
         try:
             with self.files.source(file) as source:
-                is_unused = source.size >= FIRST_BATCH and source.only_zeros(0)
+                is_unused = source.size >= FIRST_BATCH_OFFSET and source.only_zeros(0)
                 if is_unused or not source.size:
                     return
                 read_format(source)
                 log = [segment.file for segment in (*self.before, *self.segments) if segment.last >= segment.first]
                 if repeat := self.repeats.find(file, source, log):
                     what = f"it repeats {repeat.count} of the entries from {repeat.file} on"
-                    self.report(Finding(file, "overlap", what, FIRST_BATCH))
+                    self.report(Finding(file, "overlap", what, FIRST_BATCH_OFFSET))
                     if not repeat.goes_on:
                         return
                     skipped = repeat.count
                     self.next -= skipped
-                offset = FIRST_BATCH
+                offset = FIRST_BATCH_OFFSET
                 for batch in read_batches(source):
                     self.take_all(source, batch, first)
                     offset = batch.end

@@ -28,8 +28,8 @@ Decode = Callable[[bytes], bytes]
 LIBRARY = "liblz4.so.1"
 MAGIC = b"\x04\x22\x4d\x18"
 
-_VERSION = 100  # LZ4F_VERSION
-_WINDOW = 1 << 16  # how far back matches can refer
+_LZ4F_VERSION = 100
+_WINDOW_BYTES = 1 << 16  # how far back matches can refer
 _INDEPENDENT, _BLOCK_CHECKSUM, _CONTENT_SIZE, _CONTENT_CHECKSUM, _RESERVED, _DICTIONARY = 32, 16, 8, 4, 2, 1
 
 
@@ -113,7 +113,7 @@ def _load(name: str) -> ctypes.CDLL | None:
 def _library_decoder(library: ctypes.CDLL, frame: FrameHeader) -> Decode:
     """Make a decoder for one frame that uses liblz4."""
     context = ctypes.c_void_p()
-    if library.LZ4F_isError(library.LZ4F_createDecompressionContext(ctypes.byref(context), _VERSION)):
+    if library.LZ4F_isError(library.LZ4F_createDecompressionContext(ctypes.byref(context), _LZ4F_VERSION)):
         raise MemoryError
     buffer = ctypes.create_string_buffer(frame.block_size)
 
@@ -152,7 +152,7 @@ def _plain_decoder(frame: FrameHeader) -> Decode:
         data = piece[4:end]
         if frame.flags & _BLOCK_CHECKSUM and int.from_bytes(piece[end:], "little") != digest(data):
             raise ValueError("wrong checksum")
-        del window[:-_WINDOW]
+        del window[:-_WINDOW_BYTES]
         before = len(window)
         if length >> 31:  # the block is not compressed
             window.extend(data)
@@ -226,17 +226,17 @@ def _append_sequences(data: bytes, window: bytearray, most: int) -> int:
 # instead of six for each register.
 
 _P1, _P2, _P3, _P4, _P5 = 2654435761, 2246822519, 3266489917, 668265263, 374761393
-_32 = 0xFFFFFFFF
+_MASK_32_BITS = 0xFFFFFFFF
 
-_STRIPE = 16
-_MOST = 1 << 16  # bytes that are prepared together
+_STRIPE_BYTES = 16
+_CHUNK_BYTES = 1 << 16  # bytes that are prepared together
 _SPREAD_STRIPE = "32s"  # the format of a stripe after each of its four u32 has become a u64
-_SPLIT = Struct(_SPREAD_STRIPE * (_MOST // _STRIPE))
-_LANES = sum(_32 << 64 * lane for lane in range(4))
-_EVERY_LANE = int.from_bytes(b"\xff\xff\xff\xff\0\0\0\0" * (_MOST // 4), "little")
-_TWICE = 1 << 32 | 1  # multiply by this and shift by 19 to rotate by 13
+_SPLIT = Struct(_SPREAD_STRIPE * (_CHUNK_BYTES // _STRIPE_BYTES))
+_LANES = sum(_MASK_32_BITS << 64 * lane for lane in range(4))
+_EVERY_LANE = int.from_bytes(b"\xff\xff\xff\xff\0\0\0\0" * (_CHUNK_BYTES // 4), "little")
+_DUPLICATING_FACTOR = 1 << 32 | 1  # multiply by this and shift by 19 to rotate by 13
 _INVERSE = pow(_P1, -1, 1 << 32)  # the registers are stored before their multiplication by _P1
-_START = sum((start * _INVERSE & _32) << 64 * lane for lane, start in enumerate([_P1 + _P2, _P2, 0, -_P1]))
+_START = sum((start * _INVERSE & _MASK_32_BITS) << 64 * lane for lane, start in enumerate([_P1 + _P2, _P2, 0, -_P1]))
 
 
 class XXH32:
@@ -250,9 +250,9 @@ class XXH32:
     def update(self, data: bytes) -> None:
         self._length += len(data)
         data = self._rest + data
-        whole = len(data) - len(data) % _STRIPE
-        for offset in range(0, whole, _MOST):
-            self._add_stripes(data[offset : min(offset + _MOST, whole)])
+        whole = len(data) - len(data) % _STRIPE_BYTES
+        for offset in range(0, whole, _CHUNK_BYTES):
+            self._add_stripes(data[offset : min(offset + _CHUNK_BYTES, whole)])
         self._rest = data[whole:]
 
     def _add_stripes(self, data: bytes) -> None:
@@ -260,35 +260,38 @@ class XXH32:
         for byte in range(4):
             spread[byte::8] = data[byte::4]
         applications = int.from_bytes(spread, "little") * _P2 & _EVERY_LANE
-        split = _SPLIT if len(data) == _MOST else Struct(_SPREAD_STRIPE * (len(data) // _STRIPE))
+        split = _SPLIT if len(data) == _CHUNK_BYTES else Struct(_SPREAD_STRIPE * (len(data) // _STRIPE_BYTES))
         registers = self._registers
-        p1, lanes, twice = _P1, _LANES, _TWICE
+        p1, lanes, twice = _P1, _LANES, _DUPLICATING_FACTOR
         order: Iterator[Literal["little"]] = repeat("little")
         for words in map(int.from_bytes, split.unpack(applications.to_bytes(len(spread), "little")), order):
             registers = (registers * p1 + words & lanes) * twice >> 19 & lanes
         self._registers = registers
 
     def digest(self) -> int:
-        if self._length < _STRIPE:
+        if self._length < _STRIPE_BYTES:
             result = _P5
         else:
-            lanes = [(self._registers >> 64 * lane) * _P1 & _32 for lane in range(4)]
+            lanes = [(self._registers >> 64 * lane) * _P1 & _MASK_32_BITS for lane in range(4)]
             result = sum(_rotate_left(lane, by) for lane, by in zip(lanes, (1, 7, 12, 18), strict=True))
         result += self._length
         rest = self._rest
         words = len(rest) - len(rest) % 4
         for offset in range(0, words, 4):
-            result = _rotate_left(result + int.from_bytes(rest[offset : offset + 4], "little") * _P3 & _32, 17) * _P4
+            result = (
+                _rotate_left(result + int.from_bytes(rest[offset : offset + 4], "little") * _P3 & _MASK_32_BITS, 17)
+                * _P4
+            )
         for byte in rest[words:]:
-            result = _rotate_left(result + byte * _P5 & _32, 11) * _P1
-        result &= _32
-        result = (result ^ result >> 15) * _P2 & _32
-        result = (result ^ result >> 13) * _P3 & _32
+            result = _rotate_left(result + byte * _P5 & _MASK_32_BITS, 11) * _P1
+        result &= _MASK_32_BITS
+        result = (result ^ result >> 15) * _P2 & _MASK_32_BITS
+        result = (result ^ result >> 13) * _P3 & _MASK_32_BITS
         return result ^ result >> 16
 
 
 def _rotate_left(word: int, by: int) -> int:
-    return (word << by | word >> 32 - by) & _32
+    return (word << by | word >> 32 - by) & _MASK_32_BITS
 
 
 def digest(data: bytes) -> int:

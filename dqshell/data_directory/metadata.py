@@ -13,7 +13,7 @@ from .damage import CutOff, Damaged
 
 FORMAT = 1
 _LAYOUT = Struct("<4Q")
-_NEVER = 1 << 40  # both numbers count elections, of which there are only a few per second
+_IMPLAUSIBLE_ELECTION_COUNT = 1 << 40  # both numbers count elections, of which there are only a few per second
 
 
 @dataclass(frozen=True)
@@ -41,9 +41,9 @@ def decode_metadata(data: bytes) -> RaftMetadata:
         raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
     if version == 0:
         raise Damaged("version 0", 8)
-    if version >= _NEVER:
+    if version >= _IMPLAUSIBLE_ELECTION_COUNT:
         raise Damaged(f"version {version}, which no node reaches", 8)
-    if term >= _NEVER:
+    if term >= _IMPLAUSIBLE_ELECTION_COUNT:
         raise Damaged(f"term {term}, which no node reaches", 16)
     return RaftMetadata(version, term, vote)
 

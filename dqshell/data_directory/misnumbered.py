@@ -18,7 +18,7 @@ from .description import Snapshot
 from .files import Folder
 from .header import is_older
 from .names import ClosedSegment, closed_name, runs
-from .segments import CONFIGURATION, FIRST_BATCH, Entry, read_batch
+from .segments import CONFIGURATION, FIRST_BATCH_OFFSET, Entry, read_batch
 
 
 def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[Finding]:
@@ -64,7 +64,7 @@ def _is_first_entry(entry: Entry) -> bool:
 def _begins_a_log(files: Folder, segment: ClosedSegment) -> bool:
     """Whether a segment begins with such an entry; True if it cannot be read."""
     with suppress(Damaged, OSError), files.source(segment.file) as source:
-        return _is_first_entry(next(read_batch(source, FIRST_BATCH).entries(1)))
+        return _is_first_entry(next(read_batch(source, FIRST_BATCH_OFFSET).entries(1)))
     return True
 
 

@@ -26,7 +26,7 @@ from .header import is_older
 from .left_out import LogComparison
 from .names import INCOMPLETE, META, METADATA, ClosedSegment, is_read_by_nodes, original_name, segment_in, snapshot_in
 from .pages import HeaderCollector, is_compressed, read_snapshot
-from .segments import FIRST_BATCH, FORMAT
+from .segments import FIRST_BATCH_OFFSET, FORMAT
 
 ASIDE, NEWER = "aside", "newer"
 """The kinds of notes on a file or subfolder that is not used, and on one that has more than the log."""
@@ -100,7 +100,7 @@ class Misplaced:
             return True
         try:
             with self._files.source(name) as source:
-                return is_compressed(source) or int.from_bytes(source.read(0, FIRST_BATCH), "little") == FORMAT
+                return is_compressed(source) or int.from_bytes(source.read(0, FIRST_BATCH_OFFSET), "little") == FORMAT
         except (Damaged, OSError):
             return False
 

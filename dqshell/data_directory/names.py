@@ -25,7 +25,7 @@ _CLOSED = re.compile(r"([0-9]{1,16})-([0-9]{1,16})", re.ASCII)
 _PADDED = re.compile(r"([0-9]{16})-([0-9]{16})", re.ASCII)
 _OPEN = re.compile(r"open-([0-9]{1,19})", re.ASCII)
 _SNAPSHOT = re.compile(r"snapshot-([0-9]{1,19})-([0-9]{1,19})-([0-9]{1,19})", re.ASCII)
-_OURS = re.compile(r"\.(new|before|undone|damaged)-[0-9]{8}-[0-9]{6}", re.ASCII)
+_RECOVERY_SUFFIX = re.compile(r"\.(new|before|undone|damaged)-[0-9]{8}-[0-9]{6}", re.ASCII)
 
 
 @dataclass(frozen=True, order=True)
@@ -96,7 +96,7 @@ def original_name(name: str) -> str | None:
 
 def is_our_copy(name: str) -> bool:
     """Whether dqshell has given a directory this name, when it replaced a log."""
-    return bool(_OURS.search(name))
+    return bool(_RECOVERY_SUFFIX.search(name))
 
 
 def closed_segments(names: Iterable[str]) -> list[ClosedSegment]:

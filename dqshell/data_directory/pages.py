@@ -18,10 +18,10 @@ from .segments import Frames
 from .source import ByteSource
 
 FORMAT = 1
-MOST_NAME = 4096
+MAX_NAME_BYTES = 4096
 """The longest name of a database, in bytes. Real ones have at most about 510."""
 
-_WAL_HEADER, _FRAME_HEADER = 32, 24
+_WAL_HEADER_BYTES, _FRAME_HEADER_BYTES = 32, 24
 
 
 class Collector:
@@ -189,7 +189,7 @@ class _Stream:
         """Read a text that ends with a NUL, and is padded to a multiple of 8 bytes."""
         data = b""
         while 0 not in data:
-            if len(data) > MOST_NAME:
+            if len(data) > MAX_NAME_BYTES:
                 raise Damaged("the name of a database has no end", self.position)
             data += self.take(8)
         return data[: data.index(0)].decode("utf-8", "surrogateescape")
@@ -218,13 +218,13 @@ def _database_pages(
 def _wal_pages(stream: _Stream, length: int) -> Iterator[tuple[int, bytes]]:
     """Yield the number and content of each page in a WAL of `length` bytes."""
     offset = stream.position
-    if length < _WAL_HEADER:
+    if length < _WAL_HEADER_BYTES:
         raise Damaged(f"a WAL of {length} bytes", offset)
-    size = int.from_bytes(stream.take(_WAL_HEADER)[8:12], "big")
-    if length == _WAL_HEADER:
+    size = int.from_bytes(stream.take(_WAL_HEADER_BYTES)[8:12], "big")
+    if length == _WAL_HEADER_BYTES:
         return
-    if not 512 <= size <= 1 << 16 or (length - _WAL_HEADER) % (_FRAME_HEADER + size):
+    if not 512 <= size <= 1 << 16 or (length - _WAL_HEADER_BYTES) % (_FRAME_HEADER_BYTES + size):
         raise Damaged(f"a WAL of {length} bytes, with pages of {size}", offset)
-    for _ in range((length - _WAL_HEADER) // (_FRAME_HEADER + size)):
-        frame = stream.take(_FRAME_HEADER + size)
-        yield int.from_bytes(frame[:4], "big"), frame[_FRAME_HEADER:]
+    for _ in range((length - _WAL_HEADER_BYTES) // (_FRAME_HEADER_BYTES + size)):
+        frame = stream.take(_FRAME_HEADER_BYTES + size)
+        yield int.from_bytes(frame[:4], "big"), frame[_FRAME_HEADER_BYTES:]

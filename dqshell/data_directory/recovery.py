@@ -22,7 +22,7 @@ from .metadata import RaftMetadata, encode_metadata
 from .names import INCOMPLETE, META, closed_name, segment_in
 from .segments import COMMAND, CONFIGURATION, encode_segment
 
-MOST_BYTES = 4096 - 40
+MAX_ENTRY_BYTES = 4096 - 40
 """The entry must fit into one disk block, with its headers."""
 
 
@@ -54,7 +54,7 @@ def recover_log(directory: DataDirectory, members: Sequence[StoredMember], comma
     cannot contain all members, and OSError.
     """
     entry = encode_configuration(Configuration(tuple(members)))
-    if len(entry) > MOST_BYTES:
+    if len(entry) > MAX_ENTRY_BYTES:
         raise ValueError(f"{len(members)} members do not fit into one entry")
     kept, written = _closed_log(directory)
     end = directory.last.index

@@ -20,9 +20,9 @@ from .files import Folder
 from .segments import Batch, read_batches
 from .source import ByteSource
 
-_PAGE = 512  # bytes; a smaller batch has no transaction
-_TRIED = 8  # batches at the beginning of an open segment that are looked up
-_ENOUGH = 4  # equal entries, each of which the log has only once
+_MIN_PAGE_BYTES = 512  # a smaller batch has no transaction
+_MAX_TRIED_BATCHES = 8  # batches at the beginning of an open segment that are looked up
+_MIN_EQUAL_ENTRIES = 4  # equal entries, each of which the log has only once
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class Repeats:
         occurrences = Counter(known)
 
         # Align both lists at an entry that the log has only once.
-        anchor = next((place for place, entry in enumerate(own[:_TRIED]) if occurrences[entry] == 1), None)
+        anchor = next((place for place, entry in enumerate(own[:_MAX_TRIED_BATCHES]) if occurrences[entry] == 1), None)
         if anchor is None:
             return None
         begin = known.index(own[anchor]) - anchor
@@ -67,7 +67,7 @@ class Repeats:
         # A copy begins where a segment of the log begins, and has nothing else.
         if begin in starts and count == len(own):
             return Repeat(starts[begin], count, goes_on=False)
-        if sum(occurrences[entry] == 1 for entry in own[:count]) < _ENOUGH:
+        if sum(occurrences[entry] == 1 for entry in own[:count]) < _MIN_EQUAL_ENTRIES:
             return None
         # In a cycle of transactions, the same entry comes before both.
         if begin and known[begin - 1] == self._fingerprints(log[-1])[-1]:
@@ -94,8 +94,8 @@ class Repeats:
     def _similar_segment(self, source: ByteSource) -> str:
         """The segment that has one of the first batches of this one, too; or ""."""
         with suppress(Damaged):
-            for batch in islice(read_batches(source), _TRIED):
-                if batch.end - batch.at > _PAGE and batch.crc in self._seen:
+            for batch in islice(read_batches(source), _MAX_TRIED_BATCHES):
+                if batch.end - batch.at > _MIN_PAGE_BYTES and batch.crc in self._seen:
                     return self._seen[batch.crc]
         return ""
 

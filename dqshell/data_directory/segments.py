@@ -23,23 +23,23 @@ from struct import Struct
 
 from .damage import CutOff, Damaged
 from .header import HEADER_SIZE
-from .source import PIECE, ByteSource, checksum
+from .source import PIECE_BYTES, ByteSource, checksum
 
 FORMAT = 1
-FIRST_BATCH = 8
+FIRST_BATCH_OFFSET = 8
 """The offset of a segment's first batch."""
 
 COMMAND, BARRIER, CONFIGURATION = 1, 2, 3
 """The types of entries: pages for a database; nothing; the members."""
 
-MOST_ENTRIES = 262144
+MAX_BATCH_ENTRIES = 262144
 """The most entries in a batch."""
 
 _PREAMBLE = Struct("<IIQ")
 _HEADER = Struct("<QB3xI")
 
 _OPEN, _FRAMES, _CHECKPOINT = 1, 2, 4  # the first, the interesting and the last type of commands
-_COMMAND_HEAD = 1024  # bytes that are read first; the longest name fits into them
+_COMMAND_HEAD_BYTES = 1024  # bytes that are read first; the longest name fits into them
 _FIELDS = Struct("<QIB3xIHxx")
 
 
@@ -84,24 +84,24 @@ class DamagedBatch(Damaged):
 
 def read_format(source: ByteSource) -> None:
     """Check the beginning of a segment. Raises Damaged."""
-    form = int.from_bytes(source.read(0, FIRST_BATCH), "little")
+    form = int.from_bytes(source.read(0, FIRST_BATCH_OFFSET), "little")
     if form != FORMAT:
         raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
 
 
 def may_be_segment(head: bytes) -> bool:
     """Whether a file that begins with these bytes may be a segment with entries."""
-    if len(head) < FIRST_BATCH + _PREAMBLE.size or int.from_bytes(head[:FIRST_BATCH], "little") != FORMAT:
+    if len(head) < FIRST_BATCH_OFFSET + _PREAMBLE.size or int.from_bytes(head[:FIRST_BATCH_OFFSET], "little") != FORMAT:
         return False
-    _, _, count = _PREAMBLE.unpack_from(head, FIRST_BATCH)
-    return bool(0 < count <= MOST_ENTRIES)
+    _, _, count = _PREAMBLE.unpack_from(head, FIRST_BATCH_OFFSET)
+    return bool(0 < count <= MAX_BATCH_ENTRIES)
 
 
 def read_batch(source: ByteSource, offset: int) -> Batch:
     """Read the batch at this offset. Raises Damaged: CutOff if the file ends too early, DamagedBatch if only its data
     is damaged."""
     header_crc, data_crc, count = _PREAMBLE.unpack(source.read(offset, _PREAMBLE.size))
-    if not 0 < count <= MOST_ENTRIES:
+    if not 0 < count <= MAX_BATCH_ENTRIES:
         raise Damaged(f"a batch of {count} entries", offset)
     headers = source.read(offset + _PREAMBLE.size, count * _HEADER.size)
     if checksum(count.to_bytes(8, "little") + headers) != header_crc:
@@ -121,7 +121,7 @@ def goes_on(source: ByteSource, offset: int) -> bool:
     return offset < source.size and any(source.read(offset, min(_PREAMBLE.size, source.size - offset)))
 
 
-def read_batches(source: ByteSource, offset: int = FIRST_BATCH) -> Iterator[Batch]:
+def read_batches(source: ByteSource, offset: int = FIRST_BATCH_OFFSET) -> Iterator[Batch]:
     """Yield the batches of a segment from this offset on. Raises Damaged."""
     while goes_on(source, offset):
         batch = read_batch(source, offset)
@@ -135,7 +135,7 @@ def end_of_batches(source: ByteSource) -> int:
     The node may be writing the last batch now. But if others follow a damaged one, it is really damaged, and they
     count.
     """
-    offset, term = FIRST_BATCH, 0
+    offset, term = FIRST_BATCH_OFFSET, 0
     with suppress(CutOff):  # the node has just closed the segment, and cut it to its length
         while goes_on(source, offset):
             try:
@@ -152,7 +152,7 @@ def end_of_batches(source: ByteSource) -> int:
                     return source.size
             offset = batch.end
             term = next(batch.entries(0)).term
-    return offset if offset > FIRST_BATCH else 0
+    return offset if offset > FIRST_BATCH_OFFSET else 0
 
 
 def find_batch(source: ByteSource, offset: int, term: int) -> int:
@@ -162,11 +162,11 @@ def find_batch(source: ByteSource, offset: int, term: int) -> int:
     # The term of the first entry follows the preamble of a batch, and batches begin at multiples of 8.
     wanted = term.to_bytes(8, "little")
     while offset < source.size:
-        piece = source.read(offset, min(PIECE, source.size - offset))
+        piece = source.read(offset, min(PIECE_BYTES, source.size - offset))
         match = piece.find(wanted)
         while match >= 0:
             begin = offset + match - _PREAMBLE.size
-            if begin % 8 == 0 and begin >= FIRST_BATCH:
+            if begin % 8 == 0 and begin >= FIRST_BATCH_OFFSET:
                 with suppress(Damaged):
                     return read_batch(source, begin).at
             match = piece.find(wanted, match + 1)
@@ -220,7 +220,7 @@ class Frames:
 
 def read_command(source: ByteSource, entry: Entry) -> Frames | None:
     """Read a command. Returns None if it changes nothing. Raises Damaged."""
-    head = source.read(entry.at, min(entry.size, _COMMAND_HEAD))
+    head = source.read(entry.at, min(entry.size, _COMMAND_HEAD_BYTES))
     if len(head) < 8 or head[0] != FORMAT or not _OPEN <= head[1] <= _CHECKPOINT:
         raise Damaged("an unknown command", entry.at, "format")
     if head[1] != _FRAMES:

@@ -9,13 +9,13 @@ from zlib import crc32
 from ..system.interrupts import raise_if_interrupted
 from .damage import CutOff
 
-PIECE = 1 << 20
+PIECE_BYTES = 1 << 20
 """The size of pieces, in bytes."""
 
-_ZEROS = bytes(PIECE)
-_WINDOW = 1 << 16  # bytes that are read at once for small reads
+_ZEROS = bytes(PIECE_BYTES)
+_WINDOW_BYTES = 1 << 16  # bytes that are read at once for small reads
 _MIRRORED = bytes([int(f"{byte:08b}"[::-1], 2) for byte in range(256)])
-_ALL = 0xFFFFFFFF
+_MASK_32_BITS = 0xFFFFFFFF
 
 
 def checksum(data: bytes, before: int = 0) -> int:
@@ -26,7 +26,7 @@ def checksum(data: bytes, before: int = 0) -> int:
     about 100 times faster than a loop.
     """
     register = _mirror(before) if before else 0
-    return _mirror(crc32(data.translate(_MIRRORED), register ^ _ALL) ^ _ALL)
+    return _mirror(crc32(data.translate(_MIRRORED), register ^ _MASK_32_BITS) ^ _MASK_32_BITS)
 
 
 def _mirror(register: int) -> int:
@@ -46,11 +46,11 @@ class ByteSource:
         """Read exactly `size` bytes from this offset on. Raises CutOff. Never allocates more than the file contains."""
         if offset + size > self.size:
             raise CutOff(f"{size} bytes should be here, and {max(self.size - offset, 0)} are", offset)
-        if size >= _WINDOW:
+        if size >= _WINDOW_BYTES:
             data = self._fetch(offset, size)
         else:
             if not self._start <= offset <= self._start + len(self._window) - size:
-                self._window = self._fetch(offset, min(_WINDOW, self.size - offset))
+                self._window = self._fetch(offset, min(_WINDOW_BYTES, self.size - offset))
                 self._start = offset
             data = self._window[offset - self._start : offset - self._start + size]
         if len(data) != size:  # the file has shrunk
@@ -69,7 +69,7 @@ class ByteSource:
     def pieces(self, offset: int, end: int) -> Iterator[bytes]:
         """Yield the bytes from `offset` to `end` in pieces."""
         while offset < end:
-            piece = self.read(offset, min(PIECE, end - offset))
+            piece = self.read(offset, min(PIECE_BYTES, end - offset))
             yield piece
             offset += len(piece)
 

@@ -12,7 +12,7 @@ from .contents import Contents, Fingerprint, Item, read_contents
 from .damage import CutOff
 from .description import DataDirectory
 from .names import METADATA, ClosedSegment, closed_name, closed_segments, open_segments
-from .segments import CONFIGURATION, FIRST_BATCH
+from .segments import CONFIGURATION, FIRST_BATCH_OFFSET
 
 BOOTSTRAP_ID = 0x2DC171858C3155BE
 FIRST_IDS = 1, BOOTSTRAP_ID
@@ -146,7 +146,7 @@ class _Node:
     def load_open(self, file: str, first: int) -> list[Item]:
         """Load the entries of an open segment, the first of which gets this index, and close it. Raises _Fails."""
         contents = read_contents(self.directory.files, file)
-        is_unused = contents.is_blank and contents.size >= FIRST_BATCH
+        is_unused = contents.is_blank and contents.size >= FIRST_BATCH_OFFSET
         if _is_short(contents) and not is_unused and file not in self.extended:
             raise _Fails(file, corrupt=False)
         if not contents.is_blank and getattr(contents.error, "kind", "") == "format":

@@ -17,7 +17,7 @@ from itertools import islice
 from struct import pack, unpack_from
 from typing import NamedTuple
 
-from ..data_directory.header import FREE_LIST
+from ..data_directory.header import FREE_LIST_OFFSET
 
 Read = Callable[[int], bytes | None]
 """Returns the page with a number, or None if its content is unknown."""
@@ -30,9 +30,9 @@ INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13
 _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
-_DATABASE_HEADER = 100  # bytes at the start of page 1
-_MANY_CELLS = 16  # to find more changed ones on a page one by one saves no time
-_LONGEST_CHAIN = 1 << 21  # pages; a damaged chain may have no end
+_DATABASE_HEADER_BYTES = 100  # bytes at the start of page 1
+_MAX_SINGLY_FOUND_CELLS = 16  # to find more changed ones on a page one by one saves no time
+_MAX_CHAIN_PAGES = 1 << 21  # a damaged chain may have no end
 
 
 class Cell(NamedTuple):
@@ -45,7 +45,7 @@ class Cell(NamedTuple):
 
 def type_of(page: bytes, number: int) -> int:
     """The type of a b-tree page. Other pages may look like one."""
-    return page[_DATABASE_HEADER if number == 1 else 0]
+    return page[_DATABASE_HEADER_BYTES if number == 1 else 0]
 
 
 def is_inner(page: bytes, number: int) -> bool:
@@ -54,7 +54,7 @@ def is_inner(page: bytes, number: int) -> bool:
 
 def children(page: bytes, number: int, offsets: Iterable[int] | None = None) -> list[int]:
     """The pages below this one; with `offsets`, only those of these cells, and the last one. Raises ValueError."""
-    header = _DATABASE_HEADER if number == 1 else 0
+    header = _DATABASE_HEADER_BYTES if number == 1 else 0
     if page[header] not in _INNER:
         return []
     if offsets is None:
@@ -65,7 +65,7 @@ def children(page: bytes, number: int, offsets: Iterable[int] | None = None) -> 
 
 def child_with(page: bytes, number: int, rowid: int) -> int:
     """The page below this inner page of a table where this rowid belongs."""
-    header = _DATABASE_HEADER if number == 1 else 0
+    header = _DATABASE_HEADER_BYTES if number == 1 else 0
     offsets = _offsets(page, header)
 
     def greatest_rowid(offset: int) -> int:
@@ -80,7 +80,7 @@ def child_with(page: bytes, number: int, rowid: int) -> int:
 
 def cells(page: bytes, number: int, offsets: Iterable[int] | None = None) -> list[Cell]:
     """The rows on a page, or those at these offsets. Raises ValueError if it is not a page of a b-tree."""
-    header = _DATABASE_HEADER if number == 1 else 0
+    header = _DATABASE_HEADER_BYTES if number == 1 else 0
     kind = page[header]
     if kind == INNER_TABLE:
         return []
@@ -141,8 +141,8 @@ def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair 
     if new.endswith(old[content:]):  # no cell was overwritten
         return gone, come
     staying = _unpacked(old_list[: 2 * head] + old_list[len(old_list) - 2 * tail :])
-    places = sorted(map(staying.index, islice(_overwritten(old, new, staying), _MANY_CELLS)))
-    if len(places) == _MANY_CELLS:
+    places = sorted(map(staying.index, islice(_overwritten(old, new, staying), _MAX_SINGLY_FOUND_CELLS)))
+    if len(places) == _MAX_SINGLY_FOUND_CELLS:
         return None
     first = [staying[place] for place in places if place < head]
     last = [staying[place] for place in places if place >= head]
@@ -245,7 +245,7 @@ def record_of(cell: Cell, read: Read) -> bytes:
 def chain(cell: Cell, read: Read) -> Iterator[int]:
     """Yield the numbers of a row's overflow pages, as far as they are known."""
     number = cell.overflow
-    for _ in range(_LONGEST_CHAIN):
+    for _ in range(_MAX_CHAIN_PAGES):
         if not number:
             break
         yield number
@@ -264,8 +264,8 @@ def free_pages(read: Read) -> Iterator[int]:
     first_page = read(1)
     if not first_page:
         return
-    number = int.from_bytes(first_page[FREE_LIST : FREE_LIST + 4], "big")
-    for _ in range(_LONGEST_CHAIN):
+    number = int.from_bytes(first_page[FREE_LIST_OFFSET : FREE_LIST_OFFSET + 4], "big")
+    for _ in range(_MAX_CHAIN_PAGES):
         if not number:
             break
         yield number

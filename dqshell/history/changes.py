@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from ..data_directory.header import ENCODING, page_count
+from ..data_directory.header import ENCODING_OFFSET, page_count
 from ..driver import Value
 from ..sqltext.schema import SchemaObject
 from ..system.interrupts import raise_if_interrupted
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, ROOT, Schema, TableDecoder, Unreadable, read_table, version
+from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, Unreadable, read_table, version
 from .touched import Side, TouchedRows, identity_of
 from .trees import OverflowOwners, Trees
 
@@ -27,7 +27,7 @@ _DecodedRow = tuple[Key, Fields | None, int | None]  # its key, its values and i
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
 UNREADABLE = "unreadable"
 
-_MOST_DECODERS = 200  # that are kept; each has open files, and a restore can change thousands of tables
+_MAX_DECODERS = 200  # that are kept; each has open files, and a restore can change thousands of tables
 
 
 def rows_at(moment: Moment, database: str) -> RowChanges:
@@ -90,14 +90,14 @@ class RowChanges:
 
     def read_schema(self, read: Read) -> Schema:
         """Read the definitions of tables, indexes, views and triggers."""
-        first_page = read(ROOT)
+        first_page = read(SCHEMA_ROOT_PAGE)
         if first_page is None or version(first_page) is None:
             return Schema()
-        page_format = len(first_page), first_page[ENCODING] or 1
+        page_format = len(first_page), first_page[ENCODING_OFFSET] or 1
         if page_format != self._format:
             self.close()
             self._format = page_format
-        return Schema(*read_table(read, ROOT, self.table("objects", OBJECTS)))
+        return Schema(*read_table(read, SCHEMA_ROOT_PAGE, self.table("objects", OBJECTS)))
 
     def take(self, written: dict[int, bytes], sift: Sift | None = None) -> list[Change]:
         """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it.
@@ -124,7 +124,7 @@ class RowChanges:
         else:
             for name in dict.fromkeys([*touched.before, *touched.after, *touched.unknown, *touched.swapped]):
                 changes += self._changes_of(name, touched, before, after)
-                if len(self.tables) > _MOST_DECODERS:
+                if len(self.tables) > _MAX_DECODERS:
                     self.close()
         if touched.has_unknown_table:
             changes.append(Change("", UNKNOWN, None, None, None))
@@ -137,10 +137,10 @@ class RowChanges:
         """Return an empty collection for the rows of a transaction, with the schemas before and after it."""
         before = self.pages.read
         # SQLite counts the version in the first page up whenever the schema changes.
-        if ROOT not in written or version(written[ROOT]) == version(before(ROOT)):
+        if SCHEMA_ROOT_PAGE not in written or version(written[SCHEMA_ROOT_PAGE]) == version(before(SCHEMA_ROOT_PAGE)):
             return TouchedRows(self.schema, self.schema, written)
         new = self.read_schema(after)
-        if self.is_complete or before(ROOT) is not None:
+        if self.is_complete or before(SCHEMA_ROOT_PAGE) is not None:
             return TouchedRows(self.schema, new, written)
         # The first page appears in the log for the first time. The schema is not new, only unknown so far.
         self.trees.add(new.roots, before)
@@ -195,7 +195,7 @@ class RowChanges:
 
     def _is_known_or_new(self, number: int) -> bool:
         """Whether the content of a page is known, or the database ends before it."""
-        first = self.pages.read(ROOT)
+        first = self.pages.read(SCHEMA_ROOT_PAGE)
         return self.pages.knows(number) or (first is not None and number > page_count(first))
 
     def _pages_under(self, roots: set[int]) -> list[int]:
@@ -248,7 +248,7 @@ class RowChanges:
                 unexplained.discard(number)
                 if not unexplained:
                     return
-            first_page = after(ROOT)
+            first_page = after(SCHEMA_ROOT_PAGE)
             unexplained = {number for number in unexplained if not first_page or number <= page_count(first_page)}
         # A leaf that is in no known tree belongs to a table whose inner pages are unknown.
         if not self.is_complete and any(type_of(loose[number], number) in LEAVES for number in unexplained):

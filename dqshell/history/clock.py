@@ -18,11 +18,11 @@ from .log import Log, LogEvent, elections
 
 _Column = tuple[str, str]  # table and column
 
-_SLACK = 2.0  # seconds between reading a clock and writing the entry, or between two clocks
+_SLACK_SECONDS = 2.0  # seconds between reading a clock and writing the entry, or between two clocks
 _ISO = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(\.\d{1,9})? ?(?:Z|([+-])(\d\d):?(\d\d))?")
 # The size of a number tells whether it counts nanoseconds, microseconds, milliseconds or seconds since 1970.
 # Each pair has the least such value, and how many of that unit make a second.
-_UNITS = (1e18, 1e9), (1e15, 1e6), (1e12, 1e3), (1e9, 1.0)
+_TIMESTAMP_UNITS = (1e18, 1e9), (1e15, 1e6), (1e12, 1e3), (1e9, 1.0)
 
 
 class EntryClock:
@@ -58,7 +58,7 @@ class EntryClock:
             self._known_time = begin
             self._known_entry = self._log.ends[segment - 1]
             self._known_by = None
-        times = {column: time for column, time in times.items() if time >= self._known_time - _SLACK}
+        times = {column: time for column, time in times.items() if time >= self._known_time - _SLACK_SECONDS}
         self.is_exact = bool(times)
         if times:
             self._known_by, time = min(times.items(), key=lambda item: item[1])
@@ -78,13 +78,13 @@ class EntryClock:
         for name, value in after.items():
             if before.get(name) != value and (time := time_of(value)):
                 column = change.table, name
-                if max(self._columns.get(column, 0.0), begin) - _SLACK <= time <= end + _SLACK:
+                if max(self._columns.get(column, 0.0), begin) - _SLACK_SECONDS <= time <= end + _SLACK_SECONDS:
                     self._columns[column] = times[column] = time
                 else:
                     self._rule_out(column)
         # A time that is later than another in the same row lies in the future, like a date of expiry.
         earliest = min(times.values(), default=0.0)
-        for later in [column for column, time in times.items() if time > earliest + _SLACK]:
+        for later in [column for column, time in times.items() if time > earliest + _SLACK_SECONDS]:
             del times[later]
             self._rule_out(later)
         return times
@@ -106,8 +106,8 @@ def time_of(value: object) -> float:
             if sign == "-":
                 offset = -offset
             return time - offset
-    elif isinstance(value, (int, float)) and value >= _UNITS[-1][0]:
-        for least, per_second in _UNITS:
+    elif isinstance(value, (int, float)) and value >= _TIMESTAMP_UNITS[-1][0]:
+        for least, per_second in _TIMESTAMP_UNITS:
             if least <= value < least * 1e3:
                 return value / per_second
     return 0.0

@@ -15,10 +15,10 @@ from .btree import Cell, cells, chain, child_with, differing_offsets, is_inner
 from .changes import Change, RowChanges
 from .log import LogEvent
 from .moment import Moment
-from .schema import ROOT, Schema, Unreadable, has_rows, version
+from .schema import SCHEMA_ROOT_PAGE, Schema, Unreadable, has_rows, version
 from .trees import Trees
 
-_DEEPEST = 64  # pages from a root to a leaf; a damaged tree may have no end
+_MAX_TREE_DEPTH = 64  # pages from a root to a leaf; a damaged tree may have no end
 
 
 class Follower:
@@ -44,7 +44,7 @@ class Follower:
 
     def _choose_target(self) -> None:
         """Decide which pages to watch: those of one row, those of the table, or none if there is no such table."""
-        self._version = int.from_bytes(version(self._pages.read(ROOT)) or b"", "big")
+        self._version = int.from_bytes(version(self._pages.read(SCHEMA_ROOT_PAGE)) or b"", "big")
         self._target: _WatchedTable | _WatchedRow | None = None
         table = next(filter(has_rows, self._definitions_in(self.schema)), None)
         if table is None:
@@ -146,7 +146,7 @@ class _WatchedRow:
             return written.get(number) or self._rows.pages.read(number) or b""
 
         number, watched = self._table.root, {}
-        for _ in range(_DEEPEST):
+        for _ in range(_MAX_TREE_DEPTH):
             watched[number] = False
             page = read(number)
             if not is_inner(page, number):

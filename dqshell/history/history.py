@@ -30,10 +30,10 @@ ReportEntry = Callable[[int, int, int], None]
 """Is told each entry before it is read, with the first and the last of those to read."""
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
-_NODE_KEEPS = 10_000  # entries, at most
-_MOST_HELD = 32  # steps that wait for the next exact time
-_LARGE_STEP = 1024  # changes; to hold many steps with more would take too much memory
-_VAGUE_INTERVAL = 600.0  # seconds; known times that are further apart say too little about the entries between
+_MAX_NODE_LOG_ENTRIES = 10_000
+_MAX_HELD_STEPS = 32  # steps that wait for the next exact time
+_LARGE_STEP_CHANGES = 1024  # to hold many steps with more would take too much memory
+_VAGUE_INTERVAL_SECONDS = 600.0  # known times that are further apart say too little about the entries between
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ def history(
     sift = None
     # For a table, an entry without changes is no step. The sieve would make more of them, and so alter the times.
     if text is not None and table is None:
-        sift = Sieve(text, most_rows=_LARGE_STEP if holds_steps else inf).sift  # a large step ends the holding
+        sift = Sieve(text, most_rows=_LARGE_STEP_CHANGES if holds_steps else inf).sift  # a large step ends the holding
     reader = _HistoryReader(log, last, database, table, key, sift, progress)
     while first <= last:
         try:
@@ -98,8 +98,8 @@ def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]
         if step.is_exact:
             held = deque(_no_later_than(step.time, earlier) for earlier in held)
         held.append(step)
-        is_large = len(step.changes) > _LARGE_STEP
-        while held and (step.is_exact or is_large or len(held) > _MOST_HELD):
+        is_large = len(step.changes) > _LARGE_STEP_CHANGES
+        while held and (step.is_exact or is_large or len(held) > _MAX_HELD_STEPS):
             yield held.popleft()
     yield from held
 
@@ -240,9 +240,11 @@ def _timed_from(log: Log) -> int:
         return log.last + 1
     run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
     first = run[0].first if run else log.first
-    end = first + _NODE_KEEPS  # of the entries that the first copy may have brought
+    end = first + _MAX_NODE_LOG_ENTRIES  # of the entries that the first copy may have brought
     spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)
-    return max([index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL], default=0)
+    return max(
+        [index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL_SECONDS], default=0
+    )
 
 
 def cluster_history(log: Log) -> Iterator[HistoryEntry]:

@@ -19,8 +19,8 @@ from .changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_c
 from .history import MEMBERS, HistoryEntry
 from .reach import shown_time
 
-_LONGEST = 60  # characters of a value on a terminal
-_MOST_KEYS = 10  # of rows that may have changed
+_MAX_VALUE_CHARACTERS = 60  # characters of a value on a terminal
+_MAX_NAMED_KEYS = 10  # of rows that may have changed
 _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
 
@@ -72,7 +72,7 @@ def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> It
     longest = None
     if width is not None:  # a terminal is narrow
         time = time.removeprefix(strftime("%Y-%m-%d "))
-        longest = _LONGEST
+        longest = _MAX_VALUE_CHARACTERS
     prefix = f"{step.database}." if with_database and step.database else ""
     for first, *parts in _line_parts(step.changes, prefix, longest):
         parts.insert(0, f"{step.event.index}  ~{time}  {first}")
@@ -82,7 +82,7 @@ def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> It
             yield from _wrap(parts, width)
 
 
-def lines_of(changes: Iterable[Change], prefix: str = "", longest: int | None = _LONGEST) -> list[str]:
+def lines_of(changes: Iterable[Change], prefix: str = "", longest: int | None = _MAX_VALUE_CHARACTERS) -> list[str]:
     """Return a line for each changed row, with the columns that changed.
 
     `prefix` stands before the names of tables. Values are shortened to `longest` characters.
@@ -153,7 +153,7 @@ def _column_parts(change: Change, longest: int | None) -> list[str]:
     if before and after:
         for name in changed_columns(before, after):
             old, new = _old_and_new(before.get(name), after.get(name), longest)
-            if len(old) + len(new) < _LONGEST:
+            if len(old) + len(new) < _MAX_VALUE_CHARACTERS:
                 parts.append(f"{name} {old} -> {new},")
             else:  # the new value may go on the next line
                 parts += [f"{name} {old}", f"-> {new},"]
@@ -179,7 +179,7 @@ def _describe_unknown(changes: list[Change], longest: int | None) -> str:
     keys = [shown_value(change.key, longest) for change in changes if change.key is not None]
     if not keys:
         return "rows may have been deleted"
-    return f"perhaps {listed(keys, _MOST_KEYS)} changed; other rows may have been deleted"
+    return f"perhaps {listed(keys, _MAX_NAMED_KEYS)} changed; other rows may have been deleted"
 
 
 def _column_text(value: Key, longest: int | None) -> str:
@@ -192,7 +192,7 @@ def _column_text(value: Key, longest: int | None) -> str:
     return shown_value(value, longest)
 
 
-def shown_value(value: Key, longest: int | None = _LONGEST) -> str:
+def shown_value(value: Key, longest: int | None = _MAX_VALUE_CHARACTERS) -> str:
     """A value as an SQL literal, on one line."""
     if isinstance(value, tuple):
         return f"({', '.join([shown_value(part, longest) for part in value])})"

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from ..data_directory.chain import Chain, chain
-from ..data_directory.configuration import MOST, StoredMember, decode_snapshot_meta
+from ..data_directory.configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_snapshot_meta
 from ..data_directory.damage import Damaged, Finding
 from ..data_directory.files import Folder
 from ..data_directory.log import LogReader, Segment
@@ -166,7 +166,7 @@ class Log:
         """The members before the first entry, as a snapshot has them."""
         for snapshot in self.snapshots:
             with suppress(Damaged, OSError), self.files.open(snapshot.file + META) as file:
-                configuration = decode_snapshot_meta(file.read(MOST + 32))
+                configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
                 if configuration.index < self.first:
                     return configuration.members
         return None

@@ -13,7 +13,7 @@ from contextlib import closing
 from typing import BinaryIO
 
 from ..data_directory.directory import read_directory
-from ..data_directory.header import JOURNAL_MODE, page_size
+from ..data_directory.header import JOURNAL_MODE_OFFSET, page_size
 from ..data_directory.recovery import recover_log
 from ..data_directory.segments import encode_frames
 from ..driver import VOTER
@@ -28,10 +28,10 @@ from .changes import Change, rows_at
 from .log import Log
 from .moment import Moment
 from .opened import write_moment
-from .schema import ROOT
+from .schema import SCHEMA_ROOT_PAGE
 
-_PIECE = 1 << 20  # bytes; a multiple of each page size
-_LARGEST_ENTRY = 1 << 28  # bytes; nodes pass an entry on in one message
+_PIECE_BYTES = 1 << 20  # a multiple of each page size
+_MAX_ENTRY_BYTES = 1 << 28  # nodes pass an entry on in one message
 
 
 class Amendment:
@@ -55,21 +55,25 @@ class Amendment:
             if size != page_size(os.pread(original.fileno(), 512, 0)):
                 raise Refused("not done: nodes cannot change the page size of a database")
             self.shrinks = os.fstat(copy.fileno()).st_size < os.fstat(original.fileno()).st_size
-            for offset in range(0, os.fstat(copy.fileno()).st_size, _PIECE):
-                now, before = (os.pread(file.fileno(), _PIECE, offset) for file in (copy, original))
+            for offset in range(0, os.fstat(copy.fileno()).st_size, _PIECE_BYTES):
+                now, before = (os.pread(file.fileno(), _PIECE_BYTES, offset) for file in (copy, original))
                 if now == before:
                     continue
                 for start in range(0, len(now), size):
                     page = now[start : start + size]
                     if page != before[start : start + size]:
                         pages[(offset + start) // size + 1] = page
-                if len(pages) * size > _LARGEST_ENTRY:
+                if len(pages) * size > _MAX_ENTRY_BYTES:
                     raise Refused(
-                        f"the change writes more than {_LARGEST_ENTRY >> 20} MB",
+                        f"the change writes more than {_MAX_ENTRY_BYTES >> 20} MB",
                         advice="Do it in several smaller steps.",
                     )
-        if ROOT in pages:  # the copy was changed with a journal, but on a node the header must say WAL
-            pages[ROOT] = pages[ROOT][:JOURNAL_MODE] + b"\2\2" + pages[ROOT][JOURNAL_MODE + 2 :]
+        if SCHEMA_ROOT_PAGE in pages:  # the copy was changed with a journal, but on a node the header must say WAL
+            pages[SCHEMA_ROOT_PAGE] = (
+                pages[SCHEMA_ROOT_PAGE][:JOURNAL_MODE_OFFSET]
+                + b"\2\2"
+                + pages[SCHEMA_ROOT_PAGE][JOURNAL_MODE_OFFSET + 2 :]
+            )
         return pages
 
     def changes(self) -> Sequence[Change]:

@@ -27,10 +27,10 @@ from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
 from .btree import cells, children, is_inner
 from .log import Log, LogEvent
-from .schema import ROOT
+from .schema import SCHEMA_ROOT_PAGE
 
-_MOST_SEGMENTS = 8  # that are open at the same time; to unpack one takes 4 MB
-_MOST_KEPT = 1024  # pages that are newer in memory than in the file
+_MAX_OPEN_SEGMENTS = 8  # that are open at the same time; to unpack one takes 4 MB
+_MAX_DIRTY_PAGES = 1024  # pages that are newer in memory than in the file
 _PAGES_AT_ONCE = 64  # that are read from a snapshot or a segment
 
 _Fetch = Callable[[LogEvent, int], bytes]  # returns the page at a position among those of a transaction
@@ -99,7 +99,7 @@ class Pages(PageFile):
             self.page_size = len(page)
             self._deferred.pop(number, None)
             self._kept[number] = page
-        if len(self._kept) > _MOST_KEPT:
+        if len(self._kept) > _MAX_DIRTY_PAGES:
             for number, page in sorted(self._kept.items()):
                 self.write(number, page)
 
@@ -239,7 +239,7 @@ class Moment(Collector):
     def _source(self, name: str) -> ByteSource:
         """Open a segment, or return it if it is open already."""
         if name not in self._open_segments:
-            if len(self._open_segments) == _MOST_SEGMENTS:
+            if len(self._open_segments) == _MAX_OPEN_SEGMENTS:
                 self._stack.close()
                 self._open_segments.clear()
             files = self.log.files
@@ -297,8 +297,8 @@ def earlier_places(moment: Moment, database: str) -> dict[int, int]:
                 continue
             below = children(page, number)
             if number not in latest and not pages.knows(number):
-                if number == ROOT and written.keys().isdisjoint(below):
-                    pages.write(ROOT, page)  # a change of the schema writes a page below this one
+                if number == SCHEMA_ROOT_PAGE and written.keys().isdisjoint(below):
+                    pages.write(SCHEMA_ROOT_PAGE, page)  # a change of the schema writes a page below this one
                 for child in below:
                     # A child that is written together with its parent may have come from another table.
                     stays = child not in written or (

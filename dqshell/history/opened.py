@@ -12,8 +12,8 @@ from typing import Any, BinaryIO
 
 from ..backups.companions import check_logs_are_readable, reading_options
 from ..backups.compressed import unpacked
-from ..data_directory.header import COUNTER, JOURNAL_MODE, database_size
-from ..data_directory.source import PIECE
+from ..data_directory.header import CHANGE_COUNTER_OFFSET, JOURNAL_MODE_OFFSET, database_size
+from ..data_directory.source import PIECE_BYTES
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError
@@ -32,14 +32,14 @@ from ..wire.rows import DONE, PART
 from ..wire.values import BLOB, FLOAT, INTEGER, NULL, TEXT, encode_blob, encode_text
 from .log import Log
 from .moment import Moment, Pages
-from .schema import ROOT
+from .schema import SCHEMA_ROOT_PAGE
 
-_FRAME_HEADER = 8  # bytes
+_FRAME_HEADER_BYTES = 8
 _DQLITE_PARSE = 1005  # the code with which a node answers a request that it does not know
 _SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
-_ROWS = 200  # in a response; the first has fewer, so that it arrives at once
-_FIRST_ROWS = 20
-_STEPS = 20_000  # of SQLite's machine between two looks for an interrupt
+_ROWS_PER_RESPONSE = 200  # in a response; the first has fewer, so that it arrives at once
+_FIRST_RESPONSE_ROWS = 20
+_STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's machine between two looks for an interrupt
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 
 
@@ -68,7 +68,7 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
 
 
 def _has_content(pages: Pages) -> bool:
-    first_page = pages.read(ROOT)
+    first_page = pages.read(SCHEMA_ROOT_PAGE)
     return first_page is not None and bool(database_size(first_page))
 
 
@@ -98,7 +98,7 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
             # For a file in WAL mode, SQLite creates two more beside it, unless it is told that nobody writes.
             may_create = os.access(os.path.dirname(os.path.realpath(path)), os.W_OK)
             options = reading_options(plain)
-            if plain == path and (may_create or os.pread(file.fileno(), 2, JOURNAL_MODE) != b"\2\2"):
+            if plain == path and (may_create or os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) != b"\2\2"):
                 options = "mode=ro"
             connection = stack.enter_context(closing(open_database(plain, options)))
         try:
@@ -144,7 +144,7 @@ class FileNode:
             messages.Describe: messages.Metadata(0, 0),
             messages.Open: messages.Db(0),
         }
-        connection.set_progress_handler(_is_interrupted, _STEPS)
+        connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
     def check(self, name: str, progress: ReportProgress) -> soundness.Verdict:
         """Let SQLite check the database. Raises as `soundness.check` does."""
@@ -153,14 +153,15 @@ class FileNode:
         try:
             return soundness.check(self.connection, name, progress)
         finally:
-            self.connection.set_progress_handler(_is_interrupted, _STEPS)  # the check has set its own
+            # The check has set its own.
+            self.connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
     def has_changed(self) -> bool:
         """Whether something was committed to the file since it was opened."""
         return self._counter() != self._first_counter
 
     def _counter(self) -> bytes:
-        return os.pread(self.file.fileno(), 4, COUNTER)
+        return os.pread(self.file.fileno(), 4, CHANGE_COUNTER_OFFSET)
 
     def dial(self, _address: str, _deadline: float) -> Stream:
         """Connect to the node (see driver.transport.dial)."""
@@ -194,10 +195,10 @@ class FileNode:
             return
         names = [column[0] for column in cursor.description]
         head = len(names).to_bytes(8, "little") + b"".join(map(_encode_text, names))
-        rows = cursor.fetchmany(_FIRST_ROWS)
+        rows = cursor.fetchmany(_FIRST_RESPONSE_ROWS)
         while True:
             # Read ahead, because the end of each response says whether another one follows.
-            more = cursor.fetchmany(_ROWS)
+            more = cursor.fetchmany(_ROWS_PER_RESPONSE)
             end_marker = PART if more else DONE
             yield encode_frame(messages.Rows.type, 0, head + b"".join(map(_encode_row, rows)) + end_marker)
             if not more:
@@ -212,9 +213,9 @@ class FileNode:
         length = 8 + len(main_name) + 8 + size + len(wal_name) + 8
         yield pack("<IBBxx", length // 8, messages.Files.type, 0)
         yield pack("<Q", 2) + main_name + pack("<Q", size)
-        for offset in range(0, size, PIECE):
+        for offset in range(0, size, PIECE_BYTES):
             raise_if_interrupted()
-            yield os.pread(self.file.fileno(), min(PIECE, size - offset), offset)
+            yield os.pread(self.file.fileno(), min(PIECE_BYTES, size - offset), offset)
         yield wal_name + bytes(8)
 
 
@@ -235,11 +236,11 @@ class _FileStream(Stream):
         if not self._has_handshake and len(self._unparsed) >= len(HANDSHAKE):
             self._has_handshake = True
             self._unparsed = self._unparsed[len(HANDSHAKE) :]
-        while len(self._unparsed) >= _FRAME_HEADER:
-            end = _FRAME_HEADER + 8 * int.from_bytes(self._unparsed[:4], "little")
+        while len(self._unparsed) >= _FRAME_HEADER_BYTES:
+            end = _FRAME_HEADER_BYTES + 8 * int.from_bytes(self._unparsed[:4], "little")
             if len(self._unparsed) < end:
                 break
-            self._waiting.append(Frame(self._unparsed[4], self._unparsed[5], self._unparsed[_FRAME_HEADER:end]))
+            self._waiting.append(Frame(self._unparsed[4], self._unparsed[5], self._unparsed[_FRAME_HEADER_BYTES:end]))
             self._has_opened |= self._unparsed[4] == messages.Open.type
             self._unparsed = self._unparsed[end:]
         return len(data)

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ..data_directory.configuration import StoredMember, decode_configuration
-from ..data_directory.header import SCHEMA_VERSION
+from ..data_directory.header import SCHEMA_VERSION_OFFSET
 from ..data_directory.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
 from ..data_directory.source import ByteSource
 
@@ -35,7 +35,7 @@ def read_effect(source: ByteSource, entry: Entry) -> EntryEffect:
         return frames, None, None
     # If page 1 is there several times, the last version counts.
     position = len(frames.numbers) - 1 - frames.numbers[::-1].index(1)
-    version = source.read(frames.at + position * frames.page_size + SCHEMA_VERSION, 4)
+    version = source.read(frames.at + position * frames.page_size + SCHEMA_VERSION_OFFSET, 4)
     return frames, int.from_bytes(version, "big"), None
 
 

@@ -8,7 +8,7 @@ from time import localtime, strftime, time
 from ..data_directory.chain import chain
 from ..data_directory.files import Folder
 from ..data_directory.names import complete_snapshots, open_segments
-from ..recovery.packed import LAST, PackedFolder
+from ..recovery.packed import END_INDEX, PackedFolder
 from ..wording import duration
 
 _OPEN_SEGMENTS = 3  # of a node; some are only allocated, so the last entry need not be in the last file
@@ -36,7 +36,7 @@ def reach_of(files: Folder) -> Reach | None:
     """
     try:
         if isinstance(files, PackedFolder):
-            files = files.during(0, LAST)
+            files = files.during(0, END_INDEX)
         names = files.names()
         snapshots = complete_snapshots(names)
         covered = snapshots[-1].index if snapshots else 0

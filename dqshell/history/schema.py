@@ -13,7 +13,7 @@ import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from ..backups.unfinished import own_name, staged_among
-from ..data_directory.header import COUNTER, SCHEMA_VERSION, page_count
+from ..data_directory.header import CHANGE_COUNTER_OFFSET, SCHEMA_VERSION_OFFSET, page_count
 from ..driver import Value
 from ..errors import Error
 from ..recovery.page_file import PageFile, is_machine_failure, scratch_database
@@ -29,7 +29,7 @@ from .trees import Trees
 
 Row = tuple[Value, ...]
 
-ROOT = 1
+SCHEMA_ROOT_PAGE = 1
 """The root page of the schema's own tree."""
 
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
@@ -123,7 +123,7 @@ class TableDecoder:
             self._write(self._root, page)
             # SQLite drops its cache of pages only if the file's change counter is new.
             self._counter = (self._counter + 1) % (1 << 32)
-            self._pages.put(self._counter.to_bytes(4, "big"), COUNTER)
+            self._pages.put(self._counter.to_bytes(4, "big"), CHANGE_COUNTER_OFFSET)
             rows = self._run(self._select)
             if len(rows) != count:
                 raise Unreadable(f"{self.name}: {len(rows)} rows instead of {count}")
@@ -179,7 +179,7 @@ class Schema:
         self.all = {(entry.kind, entry.name): entry for entry in definitions if entry.table not in self.staged}
         self.by_root = {entry.root: entry for entry in definitions if entry.root}
         self.staged_roots = {root for root, entry in self.by_root.items() if entry.table in self.staged}
-        self.roots = {ROOT, *self.by_root}
+        self.roots = {SCHEMA_ROOT_PAGE, *self.by_root}
         self.with_rows = {entry.root: entry for entry in self.all.values() if has_rows(entry)}  # tables, by root
         self.tables = frozenset(entry.name for entry in self.all.values() if entry.kind == "table")
 
@@ -221,7 +221,7 @@ def _renamed_sql(sql: str, name: str) -> str:
 def version(first_page: bytes | None) -> bytes | None:
     """Return the bytes that change with each change of the schema; None if the database is empty or unknown."""
     if first_page and page_count(first_page):
-        return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4]
+        return first_page[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4]
     return None
 
 

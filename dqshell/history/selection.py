@@ -21,7 +21,7 @@ from ..data_directory.segments import Frames
 from ..driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ..errors import Error, InterfaceError
 from ..recovery.data_places import DataPlace
-from ..recovery.packed import LAST, PackedFolder
+from ..recovery.packed import END_INDEX, PackedFolder
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import fold, text_literal
 from ..system.shell_command import shell_command
@@ -32,7 +32,7 @@ from .moment import Moment
 from .times import SECONDS, read_time
 
 _KEY_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # a quoted text may contain commas
-_WIDENING = 8  # how many times further back to look if too few transactions were found
+_WIDENING_FACTOR = 8  # how many times further back to look if too few transactions were found
 
 
 @dataclass
@@ -82,7 +82,7 @@ class Selection:
                     return
             # The part of the archive that was read has too few matching transactions.
             assert count
-            count *= _WIDENING
+            count *= _WIDENING_FACTOR
 
     def reaches_back(self, log: Log, transactions: int) -> bool:
         """Whether entries before the log's first one may be selected, too, given that so many `transactions` were."""
@@ -137,7 +137,7 @@ class Selection:
                 if goes_back:
                     return None
                 return iter(newest), hidden
-            count *= _WIDENING
+            count *= _WIDENING_FACTOR
 
     def _may_hide(self, step: HistoryEntry) -> bool:
         """Whether the database of this step has commit tokens or heartbeats, which are left out."""
@@ -353,14 +353,14 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
     if since is None:
         first = 0
     elif _is_now(since):
-        first = LAST
+        first = END_INDEX
     elif since.isdecimal():
         first = int(since) - 1
     else:
         first = archive.entry_before(_read_time(since, now())[0])
 
     if until is None or _is_now(until):
-        last = LAST
+        last = END_INDEX
     elif until.isdecimal():
         last = int(until)
     else:

@@ -34,7 +34,7 @@ _ASCII = bytes(range(128))
 
 # The types in a record's header. From 12 on, even ones are blobs and odd ones are texts.
 _NULL, _INTEGER_32, _REAL, _ZERO, _ONE, _EMPTY_BLOB = 0, 4, 7, 8, 9, 12
-_SIZES = 0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0  # in bytes, of the types before these
+_BYTES_BY_TYPE = 0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0  # in bytes, of the types before these
 _TIME_SIZES = range(16, 161)  # in bytes; a time has 16 to 40 characters
 
 
@@ -134,7 +134,7 @@ def _layout(header: bytes) -> _Layout:
     columns, numbers, times = 0, [], []
     while offset < len(header):
         kind, offset = varint(header, offset)
-        size = _SIZES[kind] if kind < _EMPTY_BLOB else (kind - _EMPTY_BLOB) // 2
+        size = _BYTES_BY_TYPE[kind] if kind < _EMPTY_BLOB else (kind - _EMPTY_BLOB) // 2
         field = _Field(columns, kind, end, end + size)
         if _NULL < kind <= _ONE:
             numbers.append(field)

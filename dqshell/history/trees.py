@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from .btree import Read, cells, children, differing_offsets, is_inner, next_page
 
-_MOST_KEPT = 300  # inner pages whose children are remembered
+_MAX_CACHED_INNER_PAGES = 300  # inner pages whose children are remembered
 _NO_PAGES: frozenset[int] = frozenset()
 
 
@@ -120,7 +120,7 @@ class Trees:
 
     def _remember_children(self, written: Iterable[int], inner: Mapping[int, set[int]]) -> None:
         """Keep the children of the written inner pages, so that the next transaction need not decode them again."""
-        if len(self._below) > _MOST_KEPT:
+        if len(self._below) > _MAX_CACHED_INNER_PAGES:
             self._below.clear()
         for number in written:
             self._below.pop(number, None)

@@ -29,13 +29,13 @@ from ..system.deadline import Deadline
 from ..system.interrupts import raise_if_interrupted
 
 # Tables are small up to an eighth of their database, within these bounds in bytes.
-ALWAYS_SMALL = 4 << 20
-_NEVER_SMALL = 32 << 20
-_SHARE = 8
+ALWAYS_SMALL_BYTES = 4 << 20
+_NEVER_SMALL_BYTES = 32 << 20
+_DATABASE_TO_TABLES_RATIO = 8
 
-_VALUE = 8  # bytes that each value takes on its way, at least
-_FIRST_SAMPLE = 64  # rows
-_IN_MEMORY = 8 << 20  # characters of output
+_MIN_VALUE_BYTES = 8  # bytes that each value takes on its way, at least
+_FIRST_SAMPLE_ROWS = 64
+_MAX_IN_MEMORY_CHARACTERS = 8 << 20  # characters of output
 
 
 class Reader(Protocol):
@@ -75,9 +75,9 @@ def read_consistently(
 
 def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
     [(size,)] = _numbers(session, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
-    if size <= ALWAYS_SMALL:
+    if size <= ALWAYS_SMALL_BYTES:
         return True
-    room = min(max(size / _SHARE, ALWAYS_SMALL), _NEVER_SMALL)
+    room = min(max(size / _DATABASE_TO_TABLES_RATIO, ALWAYS_SMALL_BYTES), _NEVER_SMALL_BYTES)
     for query in queries:
         room -= _size_of(session, query, room)
         if room < 0:
@@ -89,10 +89,10 @@ def _size_of(session: Session, query: Subquery, most: float) -> float:
     """The bytes of a result, or some number above `most`. Growing samples keep the node from reading a large table."""
     lengths = query.select(", ".join(f"length(CAST({name} AS BLOB)) AS {name}" for name in query.columns))
     totals = ", ".join(f"total({name})" for name in query.columns)
-    sample = _FIRST_SAMPLE
+    sample = _FIRST_SAMPLE_ROWS
     while True:
         [(rows, *sizes)] = _numbers(session, f"SELECT count(*), {totals} FROM ({lengths} LIMIT {sample})")
-        size = sum(sizes) + rows * query.width * _VALUE
+        size = sum(sizes) + rows * query.width * _MIN_VALUE_BYTES
         if rows < sample or size > most:
             return size
         sample *= 4
@@ -152,7 +152,7 @@ class _HeldOutput:
 
     def add(self, text: str) -> None:
         self._size += len(text)
-        if self._size <= _IN_MEMORY:
+        if self._size <= _MAX_IN_MEMORY_CHARACTERS:
             self._first.append(text)
             return
         with scratch_space():

@@ -14,7 +14,7 @@ from ..system.shell_command import shell_command
 from .kine import END, Kine, NewestRow
 from .protobuf import Object, Undecodable
 from .resources import BUILT_IN, DEFINITIONS, INTERNAL, ROOT, ObjectKey, Resource, resource_at, split
-from .values import LARGEST, decode, dig, peek, records, too_large
+from .values import MAX_VALUE_BYTES, decode, dig, peek, records, too_large
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -132,7 +132,7 @@ class ObjectCatalog:
         key = split(head.name)
         assert key is not None
         try:
-            if head.size > LARGEST:
+            if head.size > MAX_VALUE_BYTES:
                 raise too_large(head.size)
             decoded = decode(value)
         except Undecodable as error:

@@ -14,7 +14,7 @@ from .protobuf import Object
 from .resources import BUILT_IN, ObjectKey
 from .values import dig, records
 
-MOST_NAMED = 10  # objects in one message
+MAX_NAMED_OBJECTS = 10
 
 _IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no range, as 10.0.0.0/8
 _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
@@ -111,7 +111,7 @@ class Caveats:
         for caveat, names in {**self._concerned, _NO_VOLUME: missing}.items():
             if not names:
                 continue
-            message = f"{caveat}: {listed(names, MOST_NAMED)}"
+            message = f"{caveat}: {listed(names, MAX_NAMED_OBJECTS)}"
             if caveat == _RETAINED:
                 command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
                 message += f". To have a volume deleted with its claim again:\n  {command}"

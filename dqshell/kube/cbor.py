@@ -7,14 +7,14 @@ from math import isfinite
 from struct import unpack
 from typing import Any
 
-from .protobuf import DEEPEST, Undecodable, too_deep
+from .protobuf import MAX_NESTING_DEPTH, Undecodable, too_deep
 
 MAGIC = b"\xd9\xd9\xf7"
 
 _POSITIVE, _NEGATIVE, _BYTES, _TEXT, _ARRAY, _MAP, _TAG, _OTHER = range(8)
 _SIMPLE = {20: False, 21: True, 22: None}
 _FLOATS = {25: ">e", 26: ">f", 27: ">d"}
-_AS_BASE64 = 22  # a tag
+_BASE64_TAG = 22
 _NOT_JSON = "it has CBOR that JSON cannot express"
 
 
@@ -47,7 +47,7 @@ class _Reader:
         return self.take(1 << (minor - 24))  # 1, 2, 4 or 8 bytes
 
     def item(self, depth: int, tag: int | None = None) -> Any:
-        if depth > DEEPEST:
+        if depth > MAX_NESTING_DEPTH:
             raise too_deep()
         # The first byte has the type, and either a small number or the size of the number that follows.
         major, minor = divmod(self.take(1)[0], 32)
@@ -55,7 +55,7 @@ class _Reader:
         number = int.from_bytes(argument, "big")
         if major in (_BYTES, _TEXT):
             text = self.take(number)
-            if tag == _AS_BASE64:
+            if tag == _BASE64_TAG:
                 text = b64encode(text)
             return text.decode("utf-8", "replace")
         if major in (_POSITIVE, _NEGATIVE):

@@ -13,7 +13,7 @@ from .catalog import HIDDEN, is_secret, is_sensitive
 from .clock import RevisionClock
 from .kine import Kine, Row
 from .protobuf import Object, Undecodable
-from .resources import FLEETING, INTERNAL, ObjectKey, Resource, split
+from .resources import INTERNAL, SHORT_LIVED_RESOURCES, ObjectKey, Resource, split
 from .values import ValueDecoder, dig, records, seconds
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"
@@ -21,7 +21,7 @@ CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 Path = tuple[str, ...]  # names of fields; an item of a list is "[name]" or "[3]"
 
 _BOOKKEEPING = ("metadata", "managedFields")
-_SKEW = 60  # seconds by which the clocks of nodes may differ
+_MAX_CLOCK_SKEW_SECONDS = 60  # seconds by which the clocks of nodes may differ
 _PLAIN = re.compile(r"[\w-]+|\[.*\]")
 
 
@@ -162,7 +162,7 @@ class Choice:
             return is_there and any(key.path == resource.path for resource in self.resources)
         # The Namespace object itself counts as a part of its namespace.
         is_there = self.namespace in (None, key.namespace) or key == ObjectKey("namespaces", "", self.namespace or "")
-        return is_there and (self.everything or key.path not in FLEETING | INTERNAL)
+        return is_there and (self.everything or key.path not in SHORT_LIVED_RESOURCES | INTERNAL)
 
     def rows(self, kine: Kine, last: int | None) -> Iterator[Row]:
         """Yield the rows in their order; with `last`, only so many. Raises Error."""
@@ -212,7 +212,7 @@ def _change_of(row: Row, clock: RevisionClock, decoder: ValueDecoder, shows_secr
     if row.created:
         first = dig(new, "metadata", "creationTimestamp", of=str)
         # An object that is older than its row was undeleted or restored. Its managers did not write this row.
-        if time and time - (seconds(first) or time) > _SKEW:
+        if time and time - (seconds(first) or time) > _MAX_CLOCK_SKEW_SECONDS:
             return ObjectChange(row.id, time, change, key, "", [], f"brought back: it was first created at {first}")
         return ObjectChange(row.id, time, change, key, writer(old, new), [], decoded.lacks)
     changed = list(differences(old, new))

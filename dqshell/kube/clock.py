@@ -8,9 +8,10 @@ from .kine import Kine
 from .resources import LEASES
 from .values import dig, peek, seconds
 
-REACH = 10_000  # revisions within which a lease is looked for
-TRIES = 5  # rows of leases, of which some may be no renewals
-PAUSE = 120.0  # seconds between two renewals; after more, Kubernetes did not run, or rows are compacted
+LEASE_SEARCH_REVISIONS = 10_000
+MAX_TRIED_LEASE_ROWS = 5  # rows of leases, of which some may be no renewals
+# Seconds between two renewals; after more, Kubernetes did not run, or rows are compacted.
+MAX_RENEWAL_GAP_SECONDS = 120.0
 
 
 @dataclass(frozen=True)
@@ -31,8 +32,8 @@ def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
 
 def nearest_tick(kine: Kine, revision: int, step: int) -> Tick | None:
     """The first renewal from a revision on, going up (`step` is 1) or down (-1). Raises Error."""
-    for _ in range(TRIES):
-        row = kine.nearest(LEASES.prefix, revision, revision + step * REACH)
+    for _ in range(MAX_TRIED_LEASE_ROWS):
+        row = kine.nearest(LEASES.prefix, revision, revision + step * LEASE_SEARCH_REVISIONS)
         if row is None:
             return None
         if (time := renewal(row.name, row.value, row.old_value)) is not None:
@@ -61,7 +62,7 @@ class RevisionClock:
         for tick in (before, after):
             if tick and tick.revision == revision:
                 return tick.time
-        if before and after and after.time - before.time <= PAUSE:
+        if before and after and after.time - before.time <= MAX_RENEWAL_GAP_SECONDS:
             # The object's time is cut to whole seconds, so it may be up to a second before the earlier renewal.
             if own is not None and before.time - 1 <= own <= after.time:
                 return max(own, before.time)
@@ -74,7 +75,7 @@ class RevisionClock:
     def _find_ticks_around(self, revision: int) -> None:
         self._before, self._after = (nearest_tick(self._kine, revision, step) for step in (-1, 1))
         # Where no renewal is in reach, the search is not repeated for the nearest revisions either.
-        first, last = revision - REACH // 10, revision + REACH // 10
+        first, last = revision - LEASE_SEARCH_REVISIONS // 10, revision + LEASE_SEARCH_REVISIONS // 10
         if self._before:
             first = self._before.revision
         if self._after:

@@ -10,17 +10,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .clock import REACH, TRIES, renewal
+from .clock import LEASE_SEARCH_REVISIONS, MAX_TRIED_LEASE_ROWS, renewal
 from .kine import MARK_KEY
 from .resources import LEASES
 
 Query = Callable[[str], Sequence[Sequence[Any]]]
 
-_KEPT = 100  # revisions
-_OVERDUE = 15 * 60  # seconds: three runs
-_HARMLESS = 1_000  # revisions
-_MANY = 10_000  # revisions: five minutes at 33 writes a second
-_TOO_MANY = 30_000  # even for a cluster that is known to be that busy
+_KEPT_REVISIONS = 100
+_OVERDUE_SECONDS = 15 * 60  # three runs
+_HARMLESS_LAG_REVISIONS = 1_000
+_HIGH_LAG_REVISIONS = 10_000  # five minutes at 33 writes a second
+_MAX_LAG_REVISIONS = 30_000  # even for a cluster that is known to be that busy
 
 _LEASES = f"""SELECT id, NULL, name, CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine
     WHERE +name GLOB '{LEASES.prefix}*' AND id > (SELECT {{}} FROM ends) AND id <= (SELECT {{}} FROM ends)"""
@@ -29,11 +29,11 @@ _SQL = f"""WITH ends(revision, mark) AS (SELECT
     (SELECT ifnull(max(id), 0) FROM kine), (SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = '{MARK_KEY}'))
 SELECT revision, mark, NULL, NULL, NULL FROM ends
 UNION ALL SELECT * FROM (
-    {_LEASES.format("mark", f"min(mark + {REACH}, revision - {_KEPT})")}
-    ORDER BY id LIMIT {TRIES})
+    {_LEASES.format("mark", f"min(mark + {LEASE_SEARCH_REVISIONS}, revision - {_KEPT_REVISIONS})")}
+    ORDER BY id LIMIT {MAX_TRIED_LEASE_ROWS})
 UNION ALL SELECT * FROM (
-    {_LEASES.format(f"max(mark, revision - {REACH})", f"revision - {_KEPT}")}
-    ORDER BY id DESC LIMIT {TRIES})"""
+    {_LEASES.format(f"max(mark, revision - {LEASE_SEARCH_REVISIONS})", f"revision - {_KEPT_REVISIONS}")}
+    ORDER BY id DESC LIMIT {MAX_TRIED_LEASE_ROWS})"""
 
 
 @dataclass(frozen=True)
@@ -51,10 +51,10 @@ class Compaction:
     @property
     def is_behind(self) -> bool:
         if self.waiting is None:
-            return self.lag > _MANY
-        if self.waiting > _OVERDUE:
-            return self.lag > _HARMLESS
-        return self.lag > _TOO_MANY
+            return self.lag > _HIGH_LAG_REVISIONS
+        if self.waiting > _OVERDUE_SECONDS:
+            return self.lag > _HARMLESS_LAG_REVISIONS
+        return self.lag > _MAX_LAG_REVISIONS
 
     def __str__(self) -> str:
         span = ""

@@ -12,14 +12,14 @@ from .kine import END, Kine, NewestRow
 from .protobuf import SIZED, Undecodable, encode_field, varint
 from .resources import BUILT_IN, ObjectKey, Resource, split
 from .soundness import Soundness
-from .values import ENCRYPTED, LARGEST, PROTOBUF, Encrypted, decode, dig, peek, too_large
+from .values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig, peek, too_large
 
 _BATCH_KEYS, _BATCH_BYTES = 250, 1_000_000  # old servers take 255 parameters
-_PAGE = 2_000  # rows in which one query looks for clear text
-_EVERY = 100  # of so many events, one is asked for its reason
+_ROWS_PER_QUERY = 2_000  # rows in which one query looks for clear text
+_EVENTS_PER_SAMPLE = 100  # of so many events, one is asked for its reason
 
 _PODS, _EVENTS = BUILT_IN["pods"].prefix, BUILT_IN["events"].prefix
-_STATUS = 3 << 3 | SIZED  # its tag in a pod
+_POD_STATUS_TAG = 3 << 3 | SIZED
 _ENDS = ("Succeeded", "Failed")
 _STORED_ENDS = tuple(encode_field(1, phase.encode()) for phase in _ENDS)
 _STORED_PHASES = (encode_field(1, b"Running"), encode_field(1, b"Pending"), *_STORED_ENDS)
@@ -51,7 +51,7 @@ class CurrentKeys:
     def add(self, heads: list[NewestRow]) -> None:
         batch = self.batches[-1]
         for head in heads:
-            if head.size > LARGEST:
+            if head.size > MAX_VALUE_BYTES:
                 self.too_large.append(head)
                 continue
             if batch.size > _BATCH_BYTES or len(batch.ids) == _BATCH_KEYS:
@@ -161,7 +161,7 @@ class _Reader:
 
     def _count_event(self, name: str, value: bytes) -> None:
         self.contents.events[name[len(_EVENTS) :].partition("/")[0]] += 1
-        if self._events % _EVERY == 0:
+        if self._events % _EVENTS_PER_SAMPLE == 0:
             self.contents.reasons[dig(peek(value), "reason", of=str)] += 1
         self._events += 1
 
@@ -181,7 +181,7 @@ def _phase_offset(pod: bytes) -> int:
     while offset < len(pod):
         tag = pod[offset]
         size, offset = varint(pod, offset + 1)
-        if tag == _STATUS:
+        if tag == _POD_STATUS_TAG:
             break
         offset += size
     return offset
@@ -197,7 +197,7 @@ def _clear_text(kine: Kine, resource: Resource) -> ClearText:
     """Look at all rows of a resource. Their values stay on the node."""
     places: dict[str, str] = {}  # for each key with clear text, the field of ClearText
     name, id = resource.prefix, 0
-    while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _PAGE):
+    while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):
         for name, _, deleted, in_value, in_old_value in page:  # the newest row of a key comes last
             if in_value and not deleted:
                 places[name] = "current"

@@ -14,7 +14,7 @@ from lzma import LZMAError
 from ..errors import Error, reason_of
 from ..system.interrupts import raise_if_interrupted
 from ..wording import readable_size
-from .values import LARGEST
+from .values import MAX_VALUE_BYTES
 
 _FILE = re.compile(r"(0|[1-9]\d{0,8})\.(key|data)")
 _DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError)
@@ -69,8 +69,10 @@ def _files(path: str) -> Iterator[tuple[int, str, bytes]]:
     """Yield the number, the kind and the content of each file."""
 
     def check_size(name: str, size: int) -> None:
-        if size > LARGEST:
-            raise Error(f"{name} in {path} has {readable_size(size)}, and the limit is {readable_size(LARGEST)}")
+        if size > MAX_VALUE_BYTES:
+            raise Error(
+                f"{name} in {path} has {readable_size(size)}, and the limit is {readable_size(MAX_VALUE_BYTES)}"
+            )
 
     if os.path.isdir(path):
         for entry in list(os.scandir(path)):

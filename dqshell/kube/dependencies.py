@@ -10,7 +10,7 @@ from typing import Any
 
 from .catalog import ObjectCatalog, Stored
 from .protobuf import Object
-from .resources import DEFINITIONS, FLEETING, ObjectKey
+from .resources import DEFINITIONS, SHORT_LIVED_RESOURCES, ObjectKey
 from .values import dig
 
 # The fields that have only the name of a cluster-wide object, and its kind.
@@ -30,7 +30,8 @@ _NAMING_FIELDS = {
     "kubernetes.io/ingress.class": "IngressClass",
     "cert-manager.io/cluster-issuer": "ClusterIssuer",
 }
-_TELLING = frozenset((*_NAMING_FIELDS, "kind", "namespace"))  # a map without any of these fields is no reference
+# A map without any of these fields is no reference.
+_REFERENCE_FIELDS = frozenset((*_NAMING_FIELDS, "kind", "namespace"))
 
 
 class NamespaceExport:
@@ -55,7 +56,7 @@ class NamespaceExport:
     def objects(self) -> Iterator[Stored]:
         yield self._namespace
         for stored in self._catalog.objects(None, self._name):
-            if stored.key.path not in FLEETING:
+            if stored.key.path not in SHORT_LIVED_RESOURCES:
                 self._follow(stored)
             yield stored
         # A volume may hold data of the namespace although no claim names it.
@@ -94,7 +95,7 @@ def _parts(obj: Object) -> Iterator[Object]:
     while waiting:
         value = waiting.pop()
         if isinstance(value, dict):
-            if not _TELLING.isdisjoint(value):
+            if not _REFERENCE_FIELDS.isdisjoint(value):
                 yield value
             waiting += value.values()
         elif isinstance(value, list):

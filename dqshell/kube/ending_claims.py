@@ -15,11 +15,11 @@ from .kine import END
 from .protobuf import Object
 from .resources import BUILT_IN, NAMESPACES, ObjectKey, Resource, split
 from .stall import Query
-from .values import LARGEST, ValueDecoder, dig, is_being_deleted, records
+from .values import MAX_VALUE_BYTES, ValueDecoder, dig, is_being_deleted, records
 
-_NAMED = 10  # claims in a sentence
-_PAGE = 250  # keys in a result
-_NEWEST = f"""SELECT name, deleted, substr(CAST(value AS BLOB), 1, {LARGEST + 1}) FROM kine WHERE id IN (
+_MAX_NAMED_CLAIMS = 10
+_KEYS_PER_QUERY = 250
+_NEWEST = f"""SELECT name, deleted, substr(CAST(value AS BLOB), 1, {MAX_VALUE_BYTES + 1}) FROM kine WHERE id IN (
     SELECT max(id) FROM kine WHERE name > ? AND name < ? GROUP BY name ORDER BY name LIMIT ?) ORDER BY name"""
 
 
@@ -89,11 +89,11 @@ def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Obje
     """Yield the objects of a resource; {} for one that cannot be decoded. `health` has no session for a `Kine`."""
     decoder, after = ValueDecoder(), resource.prefix
     while True:
-        page = query(_NEWEST, after, resource.prefix + END, _PAGE)
+        page = query(_NEWEST, after, resource.prefix + END, _KEYS_PER_QUERY)
         for name, deleted, value in page:
             if not deleted and (key := split(name)):
                 yield key, decoder.peek(value)
-        if len(page) < _PAGE:
+        if len(page) < _KEYS_PER_QUERY:
             return
         after = page[-1][0]
 
@@ -129,7 +129,7 @@ def _of_claim(claim: EndingClaim) -> Rescue:
 
 
 def _of_namespace(namespace: str, claims: list[EndingClaim]) -> Rescue:
-    names = listed([claim.key.name for claim in claims], _NAMED)
+    names = listed([claim.key.name for claim in claims], _MAX_NAMED_CLAIMS)
     volumes = f"the {plural(len(claims), 'volume')} of its {plural(len(claims), 'claim')} {names}"
     if all(claim.gets_retain for claim in claims):
         fate = f"This plan keeps {volumes} from being erased."

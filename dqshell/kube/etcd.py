@@ -31,13 +31,14 @@ from ..errors import (
 from ..system.interrupts import raise_if_interrupted
 from ..wording import counted, listed, readable_size
 from .kine import Kine, NewestRow
-from .values import LARGEST, dig, too_large
+from .values import MAX_VALUE_BYTES, dig, too_large
 
-_KEYS, _BYTES = 100, 700_000  # in one transaction; by default, etcd takes 128 operations and 1.5 MiB
-_TIMEOUT = 30.0  # seconds
+# In one transaction; by default, etcd takes 128 operations and 1.5 MiB.
+_MAX_BATCH_KEYS, _MAX_BATCH_BYTES = 100, 700_000
+_TIMEOUT_SECONDS = 30.0
 _HEALTH = "/registry/health"  # k8s-dqlite's own
 _START_OVER = "Give etcd a new data directory, and run it again."
-_OVERHEAD = 100  # bytes of a request beside its key and value, at most
+_OVERHEAD_BYTES = 100  # bytes of a request beside its key and value, at most
 _TOO_LARGE = ("request is too large", "message larger than max")  # as etcd says it, and as gRPC does
 
 
@@ -104,7 +105,7 @@ class Etcd:
         if parts.scheme == "http":
             if ca or cert or key:
                 raise ConfigurationError(f"certificates were given, but {self.url} does not begin with https")
-            self._connection = HTTPConnection(host, port, timeout=_TIMEOUT)
+            self._connection = HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)
             return
         with _loading(ca):
             context = ssl.create_default_context(cafile=ca)
@@ -113,7 +114,7 @@ class Etcd:
         if cert:
             with _loading(cert, key):
                 context.load_cert_chain(cert, key, password="")
-        self._connection = HTTPSConnection(host, port, timeout=_TIMEOUT, context=context)
+        self._connection = HTTPSConnection(host, port, timeout=_TIMEOUT_SECONDS, context=context)
 
     def close(self) -> None:
         self._connection.close()
@@ -180,15 +181,15 @@ class Etcd:
 
     def _check_sizes(self, heads: Sequence[NewestRow]) -> None:
         """Raise Error if a value is too large to be copied."""
-        large = sorted((head for head in heads if head.size > _BYTES), key=_request_size, reverse=True)
-        if large and large[0].size > LARGEST:
+        large = sorted((head for head in heads if head.size > _MAX_BATCH_BYTES), key=_request_size, reverse=True)
+        if large and large[0].size > MAX_VALUE_BYTES:
             raise Error(
                 f"nothing was copied, because {large[0].name} cannot be read: {too_large(large[0].size)}",
                 advice="The API server cannot have written it. Delete it, and run this again.",
             )
         if refused := list(takewhile(self._is_too_large, large)):
             names = listed([f"{head.name} ({readable_size(head.size)})" for head in refused], 10)
-            limit = ceil((_request_size(refused[0]) + _OVERHEAD) / 2**20) * 2**20  # with room for the test below
+            limit = ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20  # with room for the test below
             raise Error(
                 f"nothing was copied, because etcd at {self.url} takes no value as large as that of {names}",
                 advice=f"Start each member of etcd with --max-request-bytes={limit}, and run this again.",
@@ -220,7 +221,7 @@ class Etcd:
 
 
 def _request_size(head: NewestRow) -> int:
-    return head.size + 2 * len(head.name) + _OVERHEAD  # a request has each key twice: to compare, and to put
+    return head.size + 2 * len(head.name) + _OVERHEAD_BYTES  # a request has each key twice: to compare, and to put
 
 
 def _batches(kine: Kine, heads: Sequence[NewestRow]) -> Iterator[list[tuple[NewestRow, bytes]]]:
@@ -228,9 +229,9 @@ def _batches(kine: Kine, heads: Sequence[NewestRow]) -> Iterator[list[tuple[Newe
     batch: list[tuple[NewestRow, bytes]] = []
     size = 0
     for head, value in kine.with_values(heads):
-        if head.size > LARGEST:  # it has grown since it was checked
+        if head.size > MAX_VALUE_BYTES:  # it has grown since it was checked
             raise Error(f"{head.name} cannot be copied: {too_large(head.size)}")
-        if batch and (len(batch) == _KEYS or size + len(value) > _BYTES):
+        if batch and (len(batch) == _MAX_BATCH_KEYS or size + len(value) > _MAX_BATCH_BYTES):
             yield batch
             batch, size = [], 0
         batch.append((head, value))

@@ -11,13 +11,13 @@ from typing import Any, NamedTuple, TypeVar
 from ..driver import Session, Value
 from ..errors import ProgrammingError
 from ..system.interrupts import raise_if_interrupted
-from .values import LARGEST
+from .values import MAX_VALUE_BYTES
 
 COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")
 MARK_KEY = "compact_rev_key"
 
-_ROWS = 10_000  # that one query reads without their values
-_FETCHED, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
+_ROWS_PER_QUERY = 10_000  # that one query reads without their values
+_FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
 _HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # after the last key with any prefix
 
@@ -57,7 +57,9 @@ _HEAD = f"name, max(id), ifnull(deleted, 0), ifnull(lease, 0), ifnull(length(val
 def _value_sql(column: str) -> str:
     """Return SQL that reads a value. Of a value beyond the limit, it reads just enough to tell that."""
     blob = f"CAST(ifnull({column}, '') AS BLOB)"
-    return f"CASE WHEN length({column}) > {LARGEST} THEN substr({blob}, 1, {LARGEST + 1}) ELSE {blob} END"
+    return (
+        f"CASE WHEN length({column}) > {MAX_VALUE_BYTES} THEN substr({blob}, 1, {MAX_VALUE_BYTES + 1}) ELSE {blob} END"
+    )
 
 
 _ROW = (
@@ -118,7 +120,7 @@ class Kine:
         while True:
             # GROUP BY has no limit on the rows that it reads. So first find the key at which there are enough.
             among = f"FROM kine WHERE name {comparison} ? AND name < ?"
-            beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS}", after, end)
+            beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", after, end)
             edge = beyond[0][0] if beyond else end
             yield from map(
                 NewestRow._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
@@ -136,7 +138,7 @@ class Kine:
         below = _HIGHEST_ID
         while True:
             ids = "FROM kine WHERE name = ? AND id < ?"
-            beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS}", name, below)
+            beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS_PER_QUERY}", name, below)
             least = beyond[0][0] if beyond else 0
             part = NewestRow(*self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)[0])
             if part.rows:
@@ -198,7 +200,7 @@ class Kine:
                 high = page[-1][0]
             else:
                 low = page[-1][0]
-            count = _ROWS
+            count = _ROWS_PER_QUERY
 
     def past(self, name: str, backwards: bool = False, after: int = 0) -> Iterator[Row]:
         """Yield the rows of a key after an id."""
@@ -212,7 +214,7 @@ class Kine:
                 high = page[-1][0]
             else:
                 low = page[-1][0]
-            count = _FETCHED
+            count = _FETCHED_ROWS
 
     def nearest(self, prefix: str, start: int, stop: int) -> Row | None:
         """The first row with this prefix, going up or down from one id to another."""
@@ -230,7 +232,7 @@ def _batches(sized: Iterable[tuple[_Item, int]]) -> Iterator[list[_Item]]:
     batch: list[_Item] = []
     total = 0
     for item, size in sized:
-        if batch and (total + size > _FETCHED_BYTES or len(batch) == _FETCHED):
+        if batch and (total + size > _FETCHED_BYTES or len(batch) == _FETCHED_ROWS):
             yield batch
             batch, total = [], 0
         batch.append(item)

@@ -16,12 +16,12 @@ from .catalog import LAST_APPLIED, Stored
 from .caveats import Caveats, address_of, keeps_address
 from .printing import as_yaml
 from .protobuf import Object
-from .resources import DEFINITIONS, FLEETING, SERVICES, ObjectKey
+from .resources import DEFINITIONS, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey
 from .values import dig, is_being_deleted, records
 
 DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
 
-_TOO_LARGE = 200_000  # characters; `kubectl apply` repeats a manifest in an annotation of at most 256 KiB
+_MAX_MANIFEST_CHARACTERS = 200_000  # `kubectl apply` repeats a manifest in an annotation of at most 256 KiB
 
 # kubectl applies files in the order of their names. Stage 4 has the rest. Quotas and admission come last, because they
 # refuse objects until their controllers and servers run.
@@ -68,7 +68,7 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
     `selecting` has the namespace and name of each Service with a selector, whose Endpoints a controller makes.
     """
     is_controlled = any(owner.get("controller") for owner in records(obj, "metadata", "ownerReferences"))
-    if key.path in FLEETING:
+    if key.path in SHORT_LIVED_RESOURCES:
         return "leases and events"
     if key.path in OF_MACHINES or key.path == "minions":
         return "objects that describe the old nodes and addresses"
@@ -198,7 +198,7 @@ def _write(
                     exported.cluster_wide.append(stored.key)
                 file.write(f"---\n{text}")
                 exported.written += 1
-                exported.has_large |= len(text) > _TOO_LARGE
+                exported.has_large |= len(text) > _MAX_MANIFEST_CHARACTERS
         progress(f"wrote {exported.written:,} objects")
     progress("")
     return exported

@@ -24,11 +24,11 @@ from typing import Any
 
 Object = dict[str, Any]
 
-DEEPEST = 150  # levels of nesting
+MAX_NESTING_DEPTH = 150
 METADATA = "meta.v1.ObjectMeta"
 VARINT, SIZED = 0, 2  # wire types
 _FIXED = {1: 8, 5: 4}  # the other wire types, and their sizes
-_MOST_MESSAGES = 200_000  # in one value; an empty one takes two bytes, but hundreds when decoded
+_MAX_MESSAGES = 200_000  # in one value; an empty one takes two bytes, but hundreds when decoded
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _EPOCH = datetime(1970, 1, 1)
 
@@ -113,7 +113,7 @@ def parse_json(data: bytes) -> Any:
         raise too_deep() from None
     except ValueError:
         raise Undecodable("its JSON is cut off or malformed") from None
-    if data.count(b"{") + data.count(b"[") > DEEPEST:  # with fewer, it cannot be too deep
+    if data.count(b"{") + data.count(b"[") > MAX_NESTING_DEPTH:  # with fewer, it cannot be too deep
         _check_depth(value)
     # It may have half of a surrogate pair. A single byte is found much faster, and most JSON has no backslash.
     if b"\\" in data and (b"\\ud" in data or b"\\uD" in data):
@@ -123,7 +123,7 @@ def parse_json(data: bytes) -> Any:
 
 def _check_depth(value: Any) -> None:
     level = [value]
-    for _ in range(DEEPEST):
+    for _ in range(MAX_NESTING_DEPTH):
         containers: list[Any] = [node.values() for node in level if isinstance(node, dict)]
         containers += [node for node in level if isinstance(node, list)]
         level = [inner for container in containers for inner in container]
@@ -133,7 +133,7 @@ def _check_depth(value: Any) -> None:
 
 
 def too_deep() -> Undecodable:
-    return Undecodable(f"it is nested more than {DEEPEST} levels deep")
+    return Undecodable(f"it is nested more than {MAX_NESTING_DEPTH} levels deep")
 
 
 def _finite(text: str) -> float:
@@ -256,7 +256,7 @@ class Decoder:
     def __init__(self, seen: dict[tuple[str, bytes], Any] | None = None) -> None:
         self.unknown: dict[str, None] = {}
         self._seen = seen
-        self._left = _MOST_MESSAGES
+        self._left = _MAX_MESSAGES
 
     def message(self, type: str, data: bytes) -> Any:
         """Decode a message. No type contains itself, so the table limits the depth. Raises Undecodable."""
@@ -265,7 +265,7 @@ class Decoder:
             return decoded
         self._left -= 1
         if self._left < 0:
-            raise Undecodable(f"it has more than {_MOST_MESSAGES:,} parts")
+            raise Undecodable(f"it has more than {_MAX_MESSAGES:,} parts")
         decoded = SPECIAL[type](data) if type in SPECIAL else self._struct(type, data)
         if seen is not None:
             seen[type, data] = decoded

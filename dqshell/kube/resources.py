@@ -124,7 +124,7 @@ NAMESPACES, SERVICES = BUILT_IN["namespaces"], BUILT_IN["services/specs"]
 LEASES, DEFINITIONS = BUILT_IN["leases"], BUILT_IN[_ODD_PATHS["customresourcedefinitions"]]
 
 # Paths of what is rewritten all the time, and of no use later.
-FLEETING = frozenset(("leases", "events", "masterleases", "peerserverleases", "leasecandidates"))
+SHORT_LIVED_RESOURCES = frozenset(("leases", "events", "masterleases", "peerserverleases", "leasecandidates"))
 # Paths of what the API server keeps for itself, and no API lists.
 INTERNAL = frozenset(("ranges", "masterleases", "peerserverleases"))
 

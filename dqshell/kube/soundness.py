@@ -15,15 +15,16 @@ from struct import Struct
 from .protobuf import METADATA, SIZED, SPECIAL, VARINT, Undecodable, fields_of, is_known, parts, varint
 from .values import PROTOBUF, type_name
 
-_SMALL = 400_000  # bytes; such a value cannot have too many parts
-_REMEMBERED = 8_000_000  # bytes of sound parts
-_PER_PART = 100  # bytes that Python needs besides
-_OBJECT = 2 << 3 | SIZED  # the tag of the object in the envelope
+_SMALL_VALUE_BYTES = 400_000  # such a value cannot have too many parts
+_MAX_CACHED_BYTES = 8_000_000  # bytes of sound parts
+_OVERHEAD_BYTES_PER_PART = 100
+_OBJECT_TAG = 2 << 3 | SIZED  # the tag of the object in the envelope
 _ENDINGS = (b"", b"\x1a\0\x22\0")  # after the object: an empty encoding and content type
 _TIMES = ("meta.v1.Time", "meta.v1.MicroTime")
 _EMBEDDED_JSON = ("meta.v1.FieldsV1", "pkg.runtime.RawExtension")  # both are read in the same way
-_SHAPES = 3  # that are tried for values of one length
-_WORTH_A_SHAPE = 64  # values of one length that fit no shape; finding one takes several walks, and may be in vain
+_MAX_SHAPES_PER_LENGTH = 3
+# Values of one length that fit no shape; finding one takes several walks, and may be in vain.
+_MIN_MISFITS_FOR_SHAPE = 64
 
 
 class _Message:
@@ -62,9 +63,9 @@ class Soundness:
         self._json = self._type(_EMBEDDED_JSON[0])
 
     def is_sound(self, value: bytes) -> bool:
-        if not value.startswith(PROTOBUF) or len(value) > _SMALL:
+        if not value.startswith(PROTOBUF) or len(value) > _SMALL_VALUE_BYTES:
             return False
-        if self._size > _REMEMBERED:
+        if self._size > _MAX_CACHED_BYTES:
             self._size = 0
             self._shapes.clear()
             self._misfits.clear()
@@ -94,15 +95,15 @@ class Soundness:
             self._kinds[header] = self._kind(header)
         size, start = varint(value, len(header) + 1)
         end = start + size
-        if value[len(header)] != _OBJECT or not start < end <= len(value) or value[end:] not in _ENDINGS:
+        if value[len(header)] != _OBJECT_TAG or not start < end <= len(value) or value[end:] not in _ENDINGS:
             return False
         self._walk(self._kinds[header], value[start:end])
         self._misfits[len(value)] += 1
         misfits = self._misfits[len(value)]
         # Ever more seldom, so that objects which all differ lose little time by it.
-        if misfits >= _WORTH_A_SHAPE and misfits.bit_count() == 1:
+        if misfits >= _MIN_MISFITS_FOR_SHAPE and misfits.bit_count() == 1:
             shape = _shape_of(self._kinds[header], value, start, end)
-            self._shapes[len(value)] = [shape, *self._shapes.get(len(value), ())][:_SHAPES]
+            self._shapes[len(value)] = [shape, *self._shapes.get(len(value), ())][:_MAX_SHAPES_PER_LENGTH]
             self._size += 2 * len(value)
         return True
 
@@ -162,7 +163,7 @@ class Soundness:
         else:
             self._walk(message, part)
         message.sound.add(part)
-        self._size += len(part) + _PER_PART
+        self._size += len(part) + _OVERHEAD_BYTES_PER_PART
 
 
 def _shape_of(kind: _Message, value: bytes, start: int, end: int) -> _Shape:

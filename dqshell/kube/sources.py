@@ -23,10 +23,10 @@ from ..recovery.packed import PackedFolder
 from ..recovery.page_file import scratch_database
 from ..system.atomic_file import scratch_error
 from . import dbctl
-from .clock import PAUSE, renewal
+from .clock import MAX_RENEWAL_GAP_SECONDS, renewal
 from .kine import COLUMNS, Kine, is_kine
 
-_MARGIN = 1800  # seconds by which the times in an archive may be off
+_TIME_MARGIN_SECONDS = 1800  # seconds by which the times in an archive may be off
 
 
 @dataclass(frozen=True)
@@ -127,9 +127,11 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: Past | Non
     """Return the same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
-        first, last = (f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_MARGIN, _MARGIN))
+        first, last = (
+            f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_TIME_MARGIN_SECONDS, _TIME_MARGIN_SECONDS)
+        )
     if past and past.since is not None:
-        return during(places, f"@{max(past.since - _MARGIN, 0):.0f}", last)
+        return during(places, f"@{max(past.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
     if past:
         entries = past.entries if first == last else None  # a time is no entry to count from
         return during(places, None, last, entries)
@@ -171,7 +173,7 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
 def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:
     """The entry at a time between two renewals, if the writes came at a steady rate."""
     span = after.time - before.time
-    if span > PAUSE:  # Kubernetes did not run in between
+    if span > MAX_RENEWAL_GAP_SECONDS:  # Kubernetes did not run in between
         return before.entry
     return before.entry + int((after.entry - before.entry) * ((wanted - before.time) / span))
 

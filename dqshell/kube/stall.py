@@ -18,7 +18,7 @@ from typing import Any
 from ..applications import Application
 from ..applications.kubernetes import Kubernetes
 from ..wording import duration, listed
-from .clock import REACH
+from .clock import LEASE_SEARCH_REVISIONS
 from .kine import END, Kine, Row
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
@@ -28,9 +28,9 @@ Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters
 
 NO_MANAGER = "whether Kubernetes' controllers react to changes: the controller manager has no lease"
 
-_SILENT = 300.0  # seconds without any renewal; by our clock, which may differ from those of the nodes
-_PATIENCE = 90.0  # seconds; a controller manager that has just taken over needs up to 30 to fill its caches
-_PAGES = (1, 20, 200)  # rows of workloads to read; in a healthy cluster, the newest one is an answer
+_MAX_RENEWAL_AGE_SECONDS = 300.0  # seconds without any renewal; by our clock, which may differ from those of the nodes
+_MAX_REACTION_SECONDS = 90.0  # a controller manager that has just taken over needs up to 30 to fill its caches
+_ROWS_PER_ATTEMPT = (1, 20, 200)  # rows of workloads to read; in a healthy cluster, the newest one is an answer
 
 _MANAGER = LEASES.key("kube-system", "kube-controller-manager")
 _SCHEDULER = LEASES.key("kube-system", "kube-scheduler")
@@ -49,7 +49,7 @@ _LATEST = "SELECT max(id) FROM kine WHERE name = ?"
 _NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
     UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
 _NEWEST_LEASES = f"""SELECT max(id) FROM kine WHERE name = '{_MANAGER}' UNION ALL SELECT * FROM (
-    SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {REACH}
+    SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {LEASE_SEARCH_REVISIONS}
     AND +name GLOB '{LEASES.prefix}*' ORDER BY id DESC LIMIT 1)"""
 # Only these have a controller that is sure to exist. The operator of a custom resource may be absent.
 _WORKLOADS = " UNION ALL ".join(
@@ -57,7 +57,7 @@ _WORKLOADS = " UNION ALL ".join(
 )
 # Among the last rows of pods, those that may be of a pending pod as it is now.
 _PENDING_PODS = f"""SELECT id FROM kine AS pod WHERE id IN (
-        SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {REACH}
+        SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {LEASE_SEARCH_REVISIONS}
         AND +name GLOB '{BUILT_IN["pods"].prefix}*' ORDER BY id DESC LIMIT 200)
     AND instr(value, CAST('Pending' AS BLOB)) AND NOT deleted
     AND id = (SELECT max(id) FROM kine WHERE name = pod.name) ORDER BY id DESC LIMIT 10"""
@@ -86,7 +86,7 @@ class Pulse:
 
     def silence(self, now: float) -> Stall | None:
         """What to say of a running cluster if all of Kubernetes has stopped."""
-        if self.time is None or now - self.time < _SILENT:
+        if self.time is None or now - self.time < _MAX_RENEWAL_AGE_SECONDS:
             return None
         return Stall(
             f"Kubernetes has renewed no lease for {duration(now - self.time)}, by the clock of this machine. "
@@ -114,7 +114,7 @@ def stall_of(query: Query, application: Application | None) -> Stall | None:
         return None
     if manager := next((row for row in leases if row.name == _MANAGER), None):
         waiting, answer = _unanswered(query)
-        if waiting and (waited := _waited(query, waiting[-1], manager)) >= _PATIENCE:
+        if waiting and (waited := _waited(query, waiting[-1], manager)) >= _MAX_REACTION_SECONDS:
             return _stalled("the controller manager", waiting, waited, application)
         if stall := _stopped(query, manager, leases[0], answer):
             return stall
@@ -136,12 +136,12 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
 def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Stall | None:
     """The stall, if another lease has been renewed for long since that of the controller manager."""
     renewed, now = _renewed(manager), _renewed(newest)
-    if renewed is None or now is None or now - renewed < _PATIENCE:
+    if renewed is None or now is None or now - renewed < _MAX_REACTION_SECONDS:
         return None
-    if answer and _last_managed(peek(answer.value)) > renewed + _PATIENCE:
+    if answer and _last_managed(peek(answer.value)) > renewed + _MAX_REACTION_SECONDS:
         return None  # it works without its lease, because its leader election was switched off
     since = _written_by(query, manager, newest, renewed)  # the clocks of two nodes may differ
-    if since is None or now - since < _PATIENCE:
+    if since is None or now - since < _MAX_REACTION_SECONDS:
         return None
     return Stall(
         f"Kubernetes' controller manager has not renewed its lease for at least {duration(now - since)}, while other "
@@ -175,7 +175,7 @@ def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
 def _workload_rows(query: Query) -> Iterator[Row]:
     """Yield the last rows of workloads, the newest first."""
     below = 2**63 - 1
-    for count in _PAGES:
+    for count in _ROWS_PER_ATTEMPT:
         page = _rows(query, f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
         yield from page
         if len(page) < count:
@@ -212,9 +212,10 @@ def _ignored_pods(query: Query, application: Application | None) -> Stall | None
             program, key = f"the kubelet of {node}", LEASES.key("kube-node-lease", node)
         for lease in _rows(query, _LATEST, key):
             waited = _waited(query, waiting[-1], lease)
-            if node and waited >= _PATIENCE:  # a kubelet without its container runtime starts nothing either
+            # A kubelet without its container runtime starts nothing either.
+            if node and waited >= _MAX_REACTION_SECONDS:
                 waited = min(waited, _ready_for(query, node, lease))
-            if waited >= _PATIENCE:
+            if waited >= _MAX_REACTION_SECONDS:
                 return _stalled(program, waiting, waited, application)
     return None
 

@@ -11,7 +11,7 @@ from .protobuf import Object
 from .resources import BUILT_IN, NAMESPACES, Resource
 from .values import ValueDecoder, dig, is_being_deleted, records, seconds
 
-_LONG = 600  # seconds; pods and volumes take their time to end, and the server of an API to start
+_STUCK_AFTER_SECONDS = 600  # pods and volumes take their time to end, and the server of an API to start
 _API_SERVICES = BUILT_IN["apiregistration.k8s.io/apiservices"]
 _DISCOVERY = "NamespaceDeletionDiscoveryFailure"
 _GROUP_VERSION = re.compile(r"(?<![\w./:-])([a-z0-9-]+(?:\.[a-z0-9-]+)+)/(v\d+[a-z0-9]*)\b")
@@ -55,7 +55,7 @@ def find_stuck(kine: Kine, now: float) -> Stuck:
 
 def _is_long_ago(stamp: object, now: float) -> bool:
     time = seconds(stamp)
-    return time is not None and now - time >= _LONG
+    return time is not None and now - time >= _STUCK_AFTER_SECONDS
 
 
 def _objects(kine: Kine, resource: Resource) -> Iterator[tuple[str, Object]]:

@@ -20,14 +20,14 @@ from .kine import Kine, NewestRow, Row
 from .resources import split
 from .values import ValueDecoder
 
-SHOWN = 10  # keys, by rows and by bytes
+MAX_SHOWN_KEYS = 10  # keys, by rows and by bytes
 UNNAMED, DELETIONS = "(not recorded)", "(deletions)"
 
-_SAMPLE, _SAMPLE_BYTES = 2_000, 10_000_000  # of the newest rows, in which writers are counted
-_PART = 5_000  # keys that are counted and ranked at a time
-_SPAN = 5_000  # revisions over which the rate is taken
-_RECENT = 60.0  # seconds since the last renewal of a lease, if Kubernetes runs
-_WATCHED = 1.0  # seconds for which writes are counted if no lease tells the time
+_SAMPLE_ROWS, _SAMPLE_BYTES = 2_000, 10_000_000  # of the newest rows, in which writers are counted
+_KEYS_AT_ONCE = 5_000  # keys that are counted and ranked at a time
+_RATE_SPAN_REVISIONS = 5_000
+_MAX_RENEWAL_AGE_SECONDS = 60.0  # seconds since the last renewal of a lease, if Kubernetes runs
+_WATCH_SECONDS = 1.0  # seconds for which writes are counted if no lease tells the time
 
 
 @dataclass
@@ -93,13 +93,13 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
 
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
-    watched = Deadline(_WATCHED)
+    watched = Deadline(_WATCH_SECONDS)
     compaction = Compaction(0, 0, None)
     if has_revisions:
         compaction = compaction_of(kine.query)
     usage = Usage(compaction, *page_bytes(kine))
     heads = kine.heads()
-    while part := list(islice(heads, _PART)):
+    while part := list(islice(heads, _KEYS_AT_ONCE)):
         _count_keys(usage, part)
         progress(f"read {usage.total.rows:,} rows")
     if has_revisions:
@@ -130,8 +130,8 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
         else:  # their rows count, but they are no objects
             usage.gap_rows += sum(head.rows for head in group if head.name.startswith("gap-"))
         usage.total.add(share)
-    usage.busiest = heapq.nlargest(SHOWN, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
-    usage.largest = heapq.nlargest(SHOWN, usage.largest + ranked, key=attrgetter("bytes"))
+    usage.busiest = heapq.nlargest(MAX_SHOWN_KEYS, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
+    usage.largest = heapq.nlargest(MAX_SHOWN_KEYS, usage.largest + ranked, key=attrgetter("bytes"))
 
 
 def _folder(head: NewestRow) -> tuple[str, bool]:
@@ -143,7 +143,7 @@ def _folder(head: NewestRow) -> tuple[str, bool]:
 def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
     """Yield the ids and sizes of a sample: the newest rows after a revision. Raises Error."""
     total = 0
-    for id, _, size in islice(kine.outline(backwards=True, after=after), _SAMPLE):
+    for id, _, size in islice(kine.outline(backwards=True, after=after), _SAMPLE_ROWS):
         yield id, size
         total += size
         if total > _SAMPLE_BYTES:
@@ -153,9 +153,9 @@ def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
 def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None:
     """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction."""
     last = nearest_tick(kine, revision, -1)
-    if last is None or (is_running and abs(time() - last.time) > _RECENT):
+    if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):
         return None
-    first = nearest_tick(kine, max(last.revision - _SPAN, min(kine.mark(), last.revision - 100), 1), 1)
+    first = nearest_tick(kine, max(last.revision - _RATE_SPAN_REVISIONS, min(kine.mark(), last.revision - 100), 1), 1)
     if first is None or last.time - first.time < 1:
         return None
     return (last.revision - first.revision) / (last.time - first.time)

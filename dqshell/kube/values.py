@@ -10,11 +10,11 @@ from ..wording import readable_size
 from . import cbor
 from .protobuf import SPECIAL, Decoder, Object, Undecodable, is_known, parse_json, parts
 
-LARGEST = 8_000_000  # bytes; the API server accepts no request of more than 3 MB
+MAX_VALUE_BYTES = 8_000_000  # the API server accepts no request of more than 3 MB
 PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
-_REMEMBERED = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
+_MAX_CACHED_BYTES = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
 
 class Encrypted(Undecodable):
@@ -43,7 +43,7 @@ def encryption(value: bytes) -> str:
 
 
 def too_large(size: int) -> Undecodable:
-    return Undecodable(f"it has {readable_size(size)}, and the limit is {readable_size(LARGEST)}")
+    return Undecodable(f"it has {readable_size(size)}, and the limit is {readable_size(MAX_VALUE_BYTES)}")
 
 
 def type_name(version: str, kind: str) -> str:
@@ -54,7 +54,7 @@ def type_name(version: str, kind: str) -> str:
 
 def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> Decoded:
     """Decode a whole object. Decoder explains `seen`. Raises Undecodable, or Encrypted."""
-    if len(value) > LARGEST:
+    if len(value) > MAX_VALUE_BYTES:
         raise too_large(len(value))
     if not value.startswith(PROTOBUF):
         return Decoded(_decode_json_or_cbor(value))
@@ -82,7 +82,7 @@ class ValueDecoder:
 
     def decode(self, value: bytes) -> Decoded:
         self._size += len(value)
-        if self._size > _REMEMBERED or len(self._seen) > 20_000:
+        if self._size > _MAX_CACHED_BYTES or len(self._seen) > 20_000:
             self._seen, self._size = {}, 0
         decoded = decode(value, self._seen)
         if decoded.lacks:  # a remembered part would not be reported again

@@ -20,14 +20,14 @@ from .stuck import Stuck, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import short_size
 
-NAMED = 3  # undecodable values, or namespaces, that get a finding each
+MAX_SINGLE_FINDINGS = 3  # undecodable values, or namespaces, that get a finding each
 
-_BUSY = 20.0  # writes a second; an idle control plane makes about one
-_LARGE = 50_000_000  # bytes; each node holds the database in memory, and writes all of it with each snapshot
-_HOT_ROWS = 500
-_MANY_GAPS = 1_000
-_MANY_FINISHED = 2_000  # pods
-_MANY_OBJECTS = 10_000  # of one resource
+_BUSY_WRITES_PER_SECOND = 20.0  # writes a second; an idle control plane makes about one
+_LARGE_DATABASE_BYTES = 50_000_000  # each node holds the database in memory, and writes all of it with each snapshot
+_HOT_KEY_ROWS = 500
+_NOTABLE_GAP_ROWS = 1_000
+_NOTABLE_FINISHED_PODS = 2_000
+_NOTABLE_OBJECTS_PER_RESOURCE = 10_000
 
 
 @dataclass(frozen=True)
@@ -103,38 +103,44 @@ def _kube(*words: str) -> str:
 
 
 def _damage(contents: Contents) -> Iterator[Cause]:
-    for key, why in islice(contents.undecodable.items(), NAMED):
+    for key, why in islice(contents.undecodable.items(), MAX_SINGLE_FINDINGS):
         yield Cause(
             f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
             "If kubectl cannot read it either:",
             _kube("delete", *key.words),
         )
-    if len(contents.undecodable) > NAMED:
+    if len(contents.undecodable) > MAX_SINGLE_FINDINGS:
         yield Cause(f"{len(contents.undecodable):,} values cannot be decoded in all.")
 
 
 def _stuck(stuck: Stuck) -> Iterator[Cause]:
     if stuck.undiscovered or stuck.apis:
         yield _unavailable_api(stuck)
-    for name, reason in islice(stuck.others.items(), NAMED):
+    for name, reason in islice(stuck.others.items(), MAX_SINGLE_FINDINGS):
         yield Cause(
             f"The namespace {name} stays Terminating. {reason or 'Its conditions give no reason'}.",
             "An object with a finalizer waits for the controller that has set it, so check that this runs. "
             "Do not remove the namespace by force: kubectl could not change what is left in it. To list that:",
             _kube("get", "-n", name),
         )
-    if len(stuck.others) > NAMED:
-        yield Cause(f"These namespaces stay Terminating, too: {listed(list(stuck.others)[NAMED:], 10)}.")
+    if len(stuck.others) > MAX_SINGLE_FINDINGS:
+        yield Cause(f"These namespaces stay Terminating, too: {listed(list(stuck.others)[MAX_SINGLE_FINDINGS:], 10)}.")
 
 
 def _unavailable_api(stuck: Stuck) -> Cause:
     apis, namespaces = stuck.apis, stuck.undiscovered
     finding = "An APIService was unavailable when Kubernetes last tried it"
     if apis:
-        finding = f"The {plural(len(apis), 'APIService')} {listed(apis, NAMED)} {plural(len(apis), 'is', 'are')} "
+        finding = (
+            f"The {plural(len(apis), 'APIService')} {listed(apis, MAX_SINGLE_FINDINGS)} "
+            f"{plural(len(apis), 'is', 'are')} "
+        )
         finding += "unavailable"
     if namespaces:
-        finding += f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, NAMED)} cannot be deleted. "
+        finding += (
+            f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, MAX_SINGLE_FINDINGS)} "
+            "cannot be deleted. "
+        )
         finding += "Kubernetes must ask every API for objects before it removes a namespace."
     else:
         finding += ", so a namespace that is deleted would stay Terminating."
@@ -171,7 +177,7 @@ def _clear_text(contents: Contents) -> Iterator[Cause]:
 def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
     """Objects that do harm by their number, even if they are small: each list reads them all, and may time out."""
     finished, events = contents.finished, contents.events
-    if finished.total() >= _MANY_FINISHED:
+    if finished.total() >= _NOTABLE_FINISHED_PODS:
         words, place = _where(finished)
         selector = "status.phase!=Pending,status.phase!=Running,status.phase!=Unknown"
         yield Cause(
@@ -181,7 +187,7 @@ def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
             "To delete them now, with their logs:",
             kubectl("delete", "pods", *words, "--wait=false", "--field-selector", selector),
         )
-    if events.total() >= _MANY_OBJECTS:
+    if events.total() >= _NOTABLE_OBJECTS_PER_RESOURCE:
         words, place = _where(events)
         [(reason, _)] = contents.reasons.most_common(1)
         mostly = f" The most frequent reason is {reason}." if reason else ""
@@ -191,11 +197,11 @@ def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
             "anew whenever k8s-dqlite starts. To delete them now:",
             kubectl("delete", "events", "--all", *words, "--wait=false"),
         )
-    if usage.total.bytes >= _LARGE:
+    if usage.total.bytes >= _LARGE_DATABASE_BYTES:
         return  # `_size` names the resource
     for name, share in usage.resources.items():
-        is_explained = name == "events" or (name == "pods" and finished.total() >= _MANY_FINISHED)
-        if share.objects >= _MANY_OBJECTS and not is_explained:
+        is_explained = name == "events" or (name == "pods" and finished.total() >= _NOTABLE_FINISHED_PODS)
+        if share.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
             yield _too_much(f"There are {share.objects:,} {name}. Every list of them reads them all.", name)
 
 
@@ -221,7 +227,7 @@ def _compaction(usage: Usage) -> Iterator[Cause]:
             "The leader's k8s-dqlite should compact every 5 minutes. Check that it runs there, and "
             "kine-compact-interval in its tuning.yaml. To see a failure in its log, start it with --debug.",
         )
-    if usage.gap_rows >= _MANY_GAPS:
+    if usage.gap_rows >= _NOTABLE_GAP_ROWS:
         yield Cause(
             f"There are {counted(usage.gap_rows, 'gap row')}, with which old releases fill missing revisions.",
             "They hold no data. MicroK8s 1.32 and later write none.",
@@ -230,7 +236,7 @@ def _compaction(usage: Usage) -> Iterator[Cause]:
 
 def _load(usage: Usage) -> Iterator[Cause]:
     writers = usage.activity.writers
-    if usage.rate is not None and usage.rate >= _BUSY:
+    if usage.rate is not None and usage.rate >= _BUSY_WRITES_PER_SECOND:
         finding = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
         named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
         if named and named[0][1] * 3 >= writers.total():  # it makes a third of all writes, or more
@@ -240,7 +246,7 @@ def _load(usage: Usage) -> Iterator[Cause]:
             yield Cause(finding, "To see what changes:", _kube("history", "--all", "--last", "50"))
     for head in usage.busiest[:3]:
         key = split(head.name)
-        is_hot = head.rows >= _HOT_ROWS and head.rows * 5 >= usage.total.rows  # a fifth of the table, or more
+        is_hot = head.rows >= _HOT_KEY_ROWS and head.rows * 5 >= usage.total.rows  # a fifth of the table, or more
         if key and is_hot:
             yield Cause(
                 f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {short_size(head.bytes)}).",
@@ -250,14 +256,14 @@ def _load(usage: Usage) -> Iterator[Cause]:
 
 
 def _size(usage: Usage) -> Iterator[Cause]:
-    if usage.free * 2 >= usage.size and usage.free >= _LARGE:
+    if usage.free * 2 >= usage.size and usage.free >= _LARGE_DATABASE_BYTES:
         yield Cause(
             f"{short_size(usage.free)} of {short_size(usage.size)} are free pages. New rows use them, but until then "
             "each node holds them in memory and writes them with each snapshot.",
             "VACUUM gives them back, but blocks Kubernetes' writes while it runs. "
             "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
         )
-    if usage.total.bytes >= _LARGE and usage.resources:
+    if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
         name, share = max(usage.resources.items(), key=lambda item: item[1].bytes)
         finding = (
             f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "

@@ -12,7 +12,7 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.probe import ask_nodes
 from ..errors import ConfigurationError, Error, Interrupted
 from .context import Context
-from .sizes import STEP
+from .sizes import STEP_TIMEOUT_SECONDS
 
 
 def add_local_causes(findings: HealthFindings, context: Context, view: View, directory: str | None) -> None:
@@ -49,7 +49,7 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
 
 def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:
     network = context.target.network
-    return ask_nodes(addresses, network, min(STEP, network.timeout), {}, None).nodes
+    return ask_nodes(addresses, network, min(STEP_TIMEOUT_SECONDS, network.timeout), {}, None).nodes
 
 
 def _causes_in_directory(

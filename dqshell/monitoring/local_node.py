@@ -22,7 +22,7 @@ from ..system.shell_command import shell_command
 from .context import Context
 from .scope import Scope
 
-_JOINING = 60.0  # seconds that a sound join may take
+_MAX_JOIN_SECONDS = 60.0
 
 
 def add_local_faults(findings: HealthFindings, context: Context, view: View, scope: Scope) -> None:
@@ -133,7 +133,7 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
     if owner.id != node.id:
         cure = _how_to_make_way(view, node)
         yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}. {cure}"
-    elif age > _JOINING:
+    elif age > _MAX_JOIN_SECONDS:
         cure = f"On this machine, delete {path}, and restart the node. {_how_to_restart(view, directory)}".rstrip()
         yield f"is a member, but still tries to join. {advise_restart(view, node, cure, is_fault_seen=True)}"
 

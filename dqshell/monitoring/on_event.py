@@ -20,7 +20,7 @@ from ..render.values import sanitize
 from ..system import directories, state_file
 from ..system.atomic_file import try_to_lock
 
-_MOST_RUNNING = 20  # commands that run at the same time; the others wait for their turn
+_MAX_RUNNING_COMMANDS = 20  # commands that run at the same time; the others wait for their turn
 
 
 class OnEvent:
@@ -66,7 +66,7 @@ class OnEvent:
         self._waiting += map(_variables_of, events)
         self._start()
 
-    def _start(self, most: int = _MOST_RUNNING) -> None:
+    def _start(self, most: int = _MAX_RUNNING_COMMANDS) -> None:
         """Start waiting commands, and report those that have failed."""
         for process, message in self._running:
             if process.poll():

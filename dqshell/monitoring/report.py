@@ -32,18 +32,18 @@ from .anonymous import anonymized
 from .context import Context
 from .examination import Examination, gather
 from .scope import Scope
-from .sizes import STEP, open_database, pages_of
+from .sizes import STEP_TIMEOUT_SECONDS, open_database, pages_of
 
 Lines = Iterator[str]
 
-_TIME_LIMIT = 5.0  # seconds after which no further database is asked, and no further directory read
-_LARGEST_DIRECTORY = 1 << 28  # bytes in a data directory that is read
-_LARGEST_DATABASE = 1 << 29  # bytes of a database whose tables are measured, which its leader does in memory
-_MOST_TABLES = 10
-_MOST_EVENTS = 20
+_TIME_LIMIT_SECONDS = 5.0  # seconds after which no further database is asked, and no further directory read
+_MAX_DIRECTORY_BYTES = 1 << 28  # bytes in a data directory that is read
+_MAX_DATABASE_BYTES = 1 << 29  # bytes of a database whose tables are measured, which its leader does in memory
+_MAX_SHOWN_TABLES = 10
+_MAX_SHOWN_EVENTS = 20
 
 # The pages of each table and index. SQLite reads them all to count them.
-_TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY pageno DESC, name LIMIT {_MOST_TABLES}"
+_TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY pageno DESC, name LIMIT {_MAX_SHOWN_TABLES}"
 
 # The advice to continue a rolling restart repeats the user's own commands, which may contain anything.
 _OPTIONS_OF_A_RESTART = re.compile(r"(?<= rolling-restart) -.*", re.DOTALL)
@@ -55,7 +55,7 @@ class Report:
     def __init__(self, context: Context, directory: str | None) -> None:
         self._context = context
         self._directory = directory
-        self._deadline = Deadline(_TIME_LIMIT)
+        self._deadline = Deadline(_TIME_LIMIT_SECONDS)
 
     def page(self, anonymous: bool) -> list[str]:
         """The lines of the page. If it is `anonymous`, it has no addresses, names of members, or paths."""
@@ -110,20 +110,22 @@ class Report:
     @cached_property
     def _view(self) -> View:
         target = self._context.target
-        timeout = min(STEP, target.network.timeout)
+        timeout = min(STEP_TIMEOUT_SECONDS, target.network.timeout)
         return look(
             target.addresses,
             target.network,
             timeout,
             self._context.console,
-            wait_rule=once_led(STEP / 2),
+            wait_rule=once_led(STEP_TIMEOUT_SECONDS / 2),
             with_releases=True,
             cluster=target.cluster,
         )
 
     @cached_property
     def _examination(self) -> Examination:
-        scope = Scope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=STEP)
+        scope = Scope(
+            directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=STEP_TIMEOUT_SECONDS
+        )
         return Examination(self._context, self._view, gather(self._context, self._view, scope))
 
     def _is_quick_to_read(self) -> bool:
@@ -228,7 +230,7 @@ class Report:
         with open_database(self._context, leader, name) as session:
             pages, size = pages_of(session)
             yield f"- {_escaped(name)}: {readable_size(pages * size)}"
-            if pages * size > _LARGEST_DATABASE:
+            if pages * size > _MAX_DATABASE_BYTES:
                 yield "  - its tables were not measured, because that would keep the leader busy"
                 return
             for table, count in session.run(_TABLES).fetchall():
@@ -266,7 +268,7 @@ class Report:
                 command = shell_command("dqshell", "history", "--directory", places[0].shown)
                 raise ConfigurationError(f"the log is too large; `{command}` reads it")
             with open_log(places[0]) as log:
-                steps = list(cluster_history(log))[-_MOST_EVENTS:]
+                steps = list(cluster_history(log))[-_MAX_SHOWN_EVENTS:]
         for step in steps:
             time = strftime("%Y-%m-%d %H:%M:%S", gmtime(step.time))
             for line in lines_of(step.changes):
@@ -290,7 +292,7 @@ def _too_large(place: DataPlace) -> bool:
     if not place.path:
         return False
     size = sum(entry.stat().st_size for entry in os.scandir(place.path) if entry.is_file(follow_symlinks=False))
-    return size > _LARGEST_DIRECTORY
+    return size > _MAX_DIRECTORY_BYTES
 
 
 def _escaped(text: str) -> str:

@@ -16,14 +16,14 @@ from ..system.deadline import Deadline
 
 _BARS = "▁▂▃▄▅▆▇█"
 _GAP = "×"
-_STEADY = 1.0  # milliseconds below which a latency cannot improve
-_MOMENT = 0.1  # seconds until the screen follows a change of its size
+_MIN_GRAPH_SCALE_MS = 1.0  # milliseconds below which a latency cannot improve
+_RESIZE_POLL_SECONDS = 0.1  # seconds until the screen follows a change of its size
 
 
 def sparkline(latencies: Sequence[float | None]) -> str:
     """A bar for each latency in milliseconds, relative to the highest, and a cross for a missing answer."""
     highest = max([latency for latency in latencies if latency is not None], default=0.0)
-    scale = max(highest, _STEADY) / (len(_BARS) - 1)
+    scale = max(highest, _MIN_GRAPH_SCALE_MS) / (len(_BARS) - 1)
     return "".join(_bar(latency, scale) for latency in latencies)
 
 
@@ -73,7 +73,7 @@ class Screen:
                 self._write(text.encode("utf-8", "replace"))
             if self._is_left:
                 return True
-            pause = min(end.left, _MOMENT)
+            pause = min(end.left, _RESIZE_POLL_SECONDS)
             if clock.wait(self._input, POLLIN, pause) and self._input is not None:
                 keys = os.read(self._input, 1024)
                 if b"q" in keys.lower():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..driver import Limits, Listener, Session
 from .context import Context
 
-STEP = 2.0
+STEP_TIMEOUT_SECONDS = 2.0
 """Seconds for each step with a node, for commands that must end soon."""
 
 
@@ -17,7 +17,7 @@ def open_database(context: Context, leader: str, name: str) -> Session:
     return context.target.reached_through([leader]).session(
         name,
         Listener(),
-        limits=Limits(step=STEP, wait=STEP, busy=0.0, statement=STEP),
+        limits=Limits(step=STEP_TIMEOUT_SECONDS, wait=STEP_TIMEOUT_SECONDS, busy=0.0, statement=STEP_TIMEOUT_SECONDS),
         readonly=True,
         create=False,
         databases=context.known_databases(),

@@ -26,19 +26,19 @@ from .examination import Examination, Gathered, gather
 from .on_event import OnEvent
 from .scope import Scope
 from .screen import Screen, sparkline
-from .sizes import STEP
+from .sizes import STEP_TIMEOUT_SECONDS
 
 _Item = TypeVar("_Item")
 
-_HISTORY = 300  # number of stored views
-_EVENTS_KEPT = 200
+_MAX_KEPT_VIEWS = 300
+_MAX_KEPT_EVENTS = 200
 _GATHER_EVERY_SECONDS = 10.0  # as often as LXD's heartbeats change its table
 _NOBODY = "·"  # stands for a look that found no leader
 _PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
 
 # Widths on the screen, in characters.
-_ERROR_WIDTH = 40  # the reason why a node does not answer
-_SHORTEST_GRAPH = 10
+_ERROR_COLUMNS = 40  # the reason why a node does not answer
+_MIN_GRAPH_COLUMNS = 10
 
 
 def watch(context: Context, interval: float, command: str | None, cluster: str) -> None:
@@ -130,7 +130,7 @@ class _Examiner:
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed
         if self._gathered is None or state != self._gathered_for or self._expiry.has_passed:
-            self._gathered = gather(self._context, view, Scope(timeout=min(STEP, network.timeout)))
+            self._gathered = gather(self._context, view, Scope(timeout=min(STEP_TIMEOUT_SECONDS, network.timeout)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
         return Examination(self._context, view, self._gathered, leaderless=leaderless)
@@ -162,8 +162,8 @@ class ClusterScreen:
         self._state = ""
         self._trouble: dict[str, str] = {}  # why nodes do not count, by address
         self._latencies: dict[str, deque[float | None]] = {}  # by address, in the order of their first appearance
-        self._leaders: deque[str | None] = deque(maxlen=_HISTORY)
-        self._log: deque[str] = deque(maxlen=_EVENTS_KEPT)
+        self._leaders: deque[str | None] = deque(maxlen=_MAX_KEPT_VIEWS)
+        self._log: deque[str] = deque(maxlen=_MAX_KEPT_EVENTS)
 
     def add(self, view: View, state: str, events: Iterable[str], now: float) -> None:
         """Add a view, with the cluster's `state` of health in one line. `now` is in seconds since the epoch."""
@@ -173,7 +173,7 @@ class ClusterScreen:
         self._leaders.append(view.leader.address if view.leader else None)
         latencies = {node.address: node.latency for node in view.nodes if node.is_online}
         for node in view.nodes:
-            self._latencies.setdefault(node.address, deque(maxlen=_HISTORY))
+            self._latencies.setdefault(node.address, deque(maxlen=_MAX_KEPT_VIEWS))
         # A node that is silent or gone gets a gap, so that all graphs end at the same look.
         for address, history in self._latencies.items():
             history.append(latencies.get(address))
@@ -227,8 +227,8 @@ class ClusterScreen:
         """How many looks the graphs show. They give way to errors, but only down to a minimum."""
         wanted = available
         if self._trouble:
-            wanted -= _ERROR_WIDTH + 2
-        return max(min(wanted, _HISTORY), min(_SHORTEST_GRAPH, available), 0)
+            wanted -= _ERROR_COLUMNS + 2
+        return max(min(wanted, _MAX_KEPT_VIEWS), min(_MIN_GRAPH_COLUMNS, available), 0)
 
 
 def _last(items: Iterable[_Item], count: int) -> list[_Item]:

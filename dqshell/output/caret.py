@@ -10,7 +10,7 @@ from ..render.values import cell_width, sanitize
 from ..sqltext.syntax_errors import error_offset
 
 _MORE = "..."
-_BEHIND = 20  # cells that a long line keeps from the place of the error on
+_CELLS_AFTER_ERROR = 20  # cells that a long line keeps from the place of the error on
 
 
 def pointed_out(error: Error, first_line: int, width: int, hide: Callable[[str], str]) -> list[str]:
@@ -33,7 +33,7 @@ def pointed_out(error: Error, first_line: int, width: int, hide: Callable[[str],
     behind = _visible(behind.partition("\n")[0]).rstrip()
 
     room = width - 1 - len(margin)
-    before = _end_of(before, room - max(min(cell_width(behind), _BEHIND), 1))
+    before = _end_of(before, room - max(min(cell_width(behind), _CELLS_AFTER_ERROR), 1))
     behind = _beginning_of(behind, room - cell_width(before))
     return [margin + before + behind, " " * cell_width(margin + before) + "^"]
 

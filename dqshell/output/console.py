@@ -35,8 +35,8 @@ Fields = dict[str, str | int | None]  # a nested object
 Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 
-_HELD_BACK = 0.05  # seconds for which rows may be buffered
-_LEAST_WAIT_COLUMNS = 20  # for what is awaited, on a narrow terminal
+_MAX_BUFFERING_SECONDS = 0.05
+_MIN_WAIT_COLUMNS = 20  # for what is awaited, on a narrow terminal
 _RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light
 _CLEAR_LINE = "\r\x1b[K"
 
@@ -229,7 +229,7 @@ class Console(Listener):
 
     def shown(self) -> None:
         """Some rows were written. Do not buffer them for long while more arrive."""
-        if clock.monotonic() - self._flushed_at > _HELD_BACK:
+        if clock.monotonic() - self._flushed_at > _MAX_BUFFERING_SECONDS:
             self.pass_on()
 
     def pausing(self) -> None:
@@ -410,7 +410,7 @@ class Console(Listener):
         if message:
             room = self.environment.width - 1 - len(way_out)
             if len(message) > room:  # the way out matters more than the details
-                message = shortened(message.partition(": ")[0], max(room, _LEAST_WAIT_COLUMNS))
+                message = shortened(message.partition(": ")[0], max(room, _MIN_WAIT_COLUMNS))
             self._show_status(message + way_out, "waiting")
         elif self._status == "waiting":  # a line of progress stays
             self._show_status("", "waiting")

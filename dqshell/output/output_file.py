@@ -17,7 +17,7 @@ from ..system.interrupts import wait_for_end
 if TYPE_CHECKING:
     from subprocess import Popen
 
-_BUFFER_SIZE = 1 << 16
+_BUFFER_BYTES = 1 << 16
 
 
 def start_command(
@@ -52,7 +52,7 @@ class OutputFile:
         self._failure: OSError | None = None  # of a write, until `flush` reports it
         if path.startswith("|"):
             self._process, self._writer = start_command(path[1:], is_pressed=self._is_pressed)
-            file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_SIZE)
+            file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_BYTES)
         elif kind_of(path)[1] == "xlsx" and settings is None:
             raise InterfaceError(
                 f"this would write text to {path}, not a spreadsheet",
@@ -62,7 +62,7 @@ class OutputFile:
             try:
                 mode = "a" if adds else "w"
                 self._writer = Writer(path, mode, is_pressed=self._is_pressed)
-                self._target = BufferedWriter(self._writer, _BUFFER_SIZE)
+                self._target = BufferedWriter(self._writer, _BUFFER_BYTES)
                 file = packer(path, self._target)
             except OSError as error:
                 self._give_up_target()

@@ -8,7 +8,7 @@ from stat import S_ISREG
 from ..system.progress import Throttle
 from .console import Console
 
-_FIRST_AFTER = 1.0  # seconds; shorter work shows no progress
+_PROGRESS_AFTER_SECONDS = 1.0  # shorter work shows no progress
 
 
 class ProgressLine:
@@ -20,7 +20,7 @@ class ProgressLine:
         self._unit = unit  # what is counted, such as "statements"
         self._total = total  # the size in bytes; 0 if it is unknown
         self.passed = 0  # bytes to add to the size that `update` is given
-        self._throttle = Throttle(first=_FIRST_AFTER)
+        self._throttle = Throttle(first=_PROGRESS_AFTER_SECONDS)
 
     def update(self, size: int, count: int) -> None:
         """Show that `size` bytes and `count` units are done, unless the line was updated a moment ago."""

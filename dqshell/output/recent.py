@@ -16,8 +16,8 @@ from ..errors import Error, Outcome
 from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
 from ..system import clock
 
-KEPT = 50
-_LATER = 0.1  # seconds after its first rows from which a result counts as slow
+MAX_KEPT_STATEMENTS = 50
+_SLOW_RESULT_SECONDS = 0.1  # seconds after its first rows from which a result counts as slow
 
 
 class RecentStatement:
@@ -48,7 +48,7 @@ class RecentStatement:
         self.node = node
 
     def ended(self) -> None:
-        self.went_on = self.lasted() - self.seconds > _LATER
+        self.went_on = self.lasted() - self.seconds > _SLOW_RESULT_SECONDS
 
     def failed(self, error: Error) -> None:
         if not self.seconds:
@@ -62,7 +62,7 @@ class Recent:
     """The last statements of a session, oldest first, whether they ran, failed or were declined."""
 
     def __init__(self) -> None:
-        self._done: deque[RecentStatement] = deque(maxlen=KEPT)
+        self._done: deque[RecentStatement] = deque(maxlen=MAX_KEPT_STATEMENTS)
         self._undecided = False  # whether an outcome depends on a transaction
 
     def add(self, done: RecentStatement, transaction: Transaction) -> None:

@@ -32,9 +32,9 @@ JOIN = "join"
 _NO_START = "The program does not start."
 
 # What programs keep beside dqlite's files.
-_USUAL = {INFO, CLUSTER, JOIN, "cluster.crt", "cluster.key", "failure-domain", "init.yaml", "localnode.yaml"}
-_USUAL |= {"tuning.yaml", "update.yaml", "db.bin", "db.bin-wal", "server-info", "node-store", "node.log"}
-_USUAL |= {MEMBER, COPIED}  # until the steps after the recovery of an archive are done
+_USUAL_FILES = {INFO, CLUSTER, JOIN, "cluster.crt", "cluster.key", "failure-domain", "init.yaml", "localnode.yaml"}
+_USUAL_FILES |= {"tuning.yaml", "update.yaml", "db.bin", "db.bin-wal", "server-info", "node-store", "node.log"}
+_USUAL_FILES |= {MEMBER, COPIED}  # until the steps after the recovery of an archive are done
 
 
 class _Flawed(Exception):
@@ -51,7 +51,7 @@ class _Node:
 
 def unknown_files(directory: DataDirectory) -> list[Finding]:
     """The findings for files that belong neither to dqlite nor to a known program, and are not damage."""
-    explained = _USUAL | {finding.file for finding in (*directory.damage, *directory.notes)}
+    explained = _USUAL_FILES | {finding.file for finding in (*directory.damage, *directory.notes)}
     problem = "neither dqlite nor a known program writes such a file"
     return [Finding(name, "unknown", problem) for name in directory.foreign if name not in explained]
 
@@ -158,7 +158,7 @@ def _read_nodes(files: Folder, name: str) -> list[_Node]:
     """The node in info.yaml, or those in cluster.yaml. Raises _Flawed, OSError."""
     import yaml
 
-    data = read(files, name, small_files.YAML)
+    data = read(files, name, small_files.MAX_YAML_BYTES)
     if not data.strip(b"\0 \r\n"):
         raise _Flawed("it is empty")
     try:

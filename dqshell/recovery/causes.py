@@ -21,7 +21,7 @@ from .inspect import Inspection, inspect
 from .safe_start import Ask, doubt_about_start
 from .two_clusters import is_only_voter, two_clusters
 
-_SHOWN = 3  # damaged places
+_MAX_SHOWN_DIAGNOSES = 3  # damaged places
 _LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
 
 
@@ -77,7 +77,7 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
             yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
     refill = _refill_advice(inspection, application, view, address)
     is_left_out = _is_left_out(inspection, view, address)
-    for diagnosis in inspection.damage[:_SHOWN]:
+    for diagnosis in inspection.damage[:_MAX_SHOWN_DIAGNOSES]:
         # If the data is to come from the others, that replaces the remedies for single files.
         advice = (
             "" if refill or (is_left_out and diagnosis.is_loss) else " ".join([diagnosis.remedy, *diagnosis.to_type])
@@ -86,7 +86,7 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
             advice = f"For the remedy, run: {shell_command('dqshell', 'inspect', directory)}"
         file = os.path.join(directory, diagnosis.finding.file)
         yield f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means} {advice}".rstrip()
-    if more := inspection.damage[_SHOWN:]:
+    if more := inspection.damage[_MAX_SHOWN_DIAGNOSES:]:
         command = shell_command("dqshell", "inspect", directory)
         yield f"has damage in {counted(len(more), 'more place')}. Run: {command}"
     if refill:

@@ -79,7 +79,7 @@ def _exists(files: Folder, name: str) -> bool:
     return True
 
 
-def read(files: Folder, name: str, limit: int = small_files.LIMIT) -> bytes:
+def read(files: Folder, name: str, limit: int = small_files.MAX_FILE_BYTES) -> bytes:
     """Read a file of at most `limit` bytes. Raises OSError."""
     with files.open(name) as file:
         data = file.read(limit + 1)
@@ -103,7 +103,7 @@ def _recorded_node(files: Folder, *readers: Callable[[Folder], tuple[int, str]])
 def _read_info(files: Folder) -> tuple[int, str]:
     import yaml
 
-    info = yaml.safe_load(read(files, INFO, small_files.YAML))
+    info = yaml.safe_load(read(files, INFO, small_files.MAX_YAML_BYTES))
     return int(info["ID"]), str(info["Address"])
 
 

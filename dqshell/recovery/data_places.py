@@ -17,7 +17,7 @@ from .. import applications
 from ..data_directory.files import Folder, open_part
 from ..data_directory.names import METADATA, is_our_copy, is_read_by_nodes
 from ..data_directory.segments import may_be_segment
-from ..data_directory.source import PIECE
+from ..data_directory.source import PIECE_BYTES
 from ..errors import Error, reason_of
 from ..system.atomic_file import cannot, explained, free_space, scratch_file
 from ..system.interrupts import raise_if_interrupted
@@ -33,12 +33,12 @@ _DATA = re.compile(
     r"([0-9]{16}-[0-9]{16}|snapshot-[0-9]+-[0-9]+-[0-9]+)(\.packed)?|open-[0-9]+|metadata[12]|dqlite-lock", re.ASCII
 )
 # Files that tell the owner.
-_BESIDE = {"info.yaml", "cluster.yaml", "server-info", "sandbox.json"}
-_BESIDE |= {split(application.beside)[1] for application in applications.ALL if application.beside}
+_COMPANION_FILES = {"info.yaml", "cluster.yaml", "server-info", "sandbox.json"}
+_COMPANION_FILES |= {split(application.beside)[1] for application in applications.ALL if application.beside}
 
-_DEPTH = 4  # directories; applications keep it up to three below their own
-_MOST = 2000  # directories to search
-_SPARE = 1 << 24  # bytes that stay free on the disk
+_MAX_SEARCH_DEPTH = 4  # directories; applications keep it up to three below their own
+_MAX_SEARCHED_DIRECTORIES = 2000
+_SPARE_DISK_BYTES = 1 << 24
 
 
 class DataPlace:
@@ -87,7 +87,7 @@ def _places_below(top: str) -> list[DataPlace]:
             continue
         if any(map(_DATA.fullmatch, below)):
             places.append(DataPlace(path, path))
-        elif depth <= _DEPTH and len(waiting) < _MOST:
+        elif depth <= _MAX_SEARCH_DEPTH and len(waiting) < _MAX_SEARCHED_DIRECTORIES:
             inner = sorted(name for name, is_directory in below.items() if is_directory and not is_put_aside(name))
             waiting += [(os.path.join(path, name), depth + 1) for name in inner]
     if not places:
@@ -172,7 +172,7 @@ class _Archive:
             raise_if_interrupted()
             path = normpath("/" + member.name)
             name = path.rpartition("/")[2]
-            is_wanted = _may_be_data(name) or name in _BESIDE
+            is_wanted = _may_be_data(name) or name in _COMPANION_FILES
             self.times[path] = member.mtime
             if member.islnk():  # the same file under a second name, as `recover` makes them
                 if part := self.parts.get(normpath("/" + member.linkname)):
@@ -188,11 +188,11 @@ class _Archive:
 
     def _copy(self, source: BinaryIO, member: tarfile.TarInfo) -> int:
         """Append a file to the temporary one. Returns where it begins there."""
-        if member.size + _SPARE > free_space(self.file):
+        if member.size + _SPARE_DISK_BYTES > free_space(self.file):
             size = readable_size(member.size)
             raise OSError(errno.ENOSPC, f"the disk has too little space for {member.name}: {size}")
         start = self.file.seek(0, os.SEEK_END)
-        while piece := source.read(PIECE):
+        while piece := source.read(PIECE_BYTES):
             raise_if_interrupted()
             while piece:  # the file has no buffer, and may accept only a part
                 piece = piece[self.file.write(piece) :]

@@ -11,7 +11,7 @@ from ..system.progress import ReportProgress
 from .page_file import PageFile, scratch_database
 from .soundness import Verdict, check
 
-_MOST_FILES = 200  # each copy keeps files open, of which a process may have only so many
+_MAX_OPEN_COPIES = 200  # each copy keeps files open, of which a process may have only so many
 
 
 class Copies(SizeCollector):
@@ -49,8 +49,8 @@ class Copies(SizeCollector):
     def _write(self, database: str, number: int, page: bytes) -> None:
         copy = self.files.get(database)
         if copy is None:
-            if len(self.files) == _MOST_FILES:
-                raise MachineError(f"there are more than {_MOST_FILES} of them")
+            if len(self.files) == _MAX_OPEN_COPIES:
+                raise MachineError(f"there are more than {_MAX_OPEN_COPIES} of them")
             file, self.connections[database] = scratch_database()
             copy = self.files[database] = PageFile(file)
             if self.budget < 0:

@@ -8,7 +8,7 @@ import shutil
 import stat
 from typing import BinaryIO
 
-from ..data_directory.source import PIECE
+from ..data_directory.source import PIECE_BYTES
 from ..system.atomic_file import sync_directory
 from ..system.interrupts import raise_if_interrupted
 
@@ -51,7 +51,7 @@ def copy_content(source: BinaryIO, new: str, model: str | None, size: int | None
         source.seek(0)
         while (left := end - source.tell()) > 0:
             raise_if_interrupted()
-            piece = source.read(min(left, PIECE))
+            piece = source.read(min(left, PIECE_BYTES))
             if not piece:
                 raise OSError(errno.EIO, "a file became shorter", new)
             target.write(piece)

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from itertools import accumulate
 from time import time as now
 
-SLACK = 60.0
+SLACK_SECONDS = 60.0
 """Seconds by which two clocks, or the times of files that were written together, may differ."""
 
-_EARLIEST = 1e9  # a machine without a clock begins in 1970
+_EARLIEST_UNIX_TIME = 1e9  # a machine without a clock begins in 1970
 
 
 def plausible(times: Sequence[float]) -> list[float]:
@@ -19,7 +19,7 @@ def plausible(times: Sequence[float]) -> list[float]:
     Most of them are in order, and are trusted. Any other becomes the next trusted one, by which it had passed.
     """
     present = now()
-    possible = [place for place, time in enumerate(times) if _EARLIEST <= time <= present + SLACK]
+    possible = [place for place, time in enumerate(times) if _EARLIEST_UNIX_TIME <= time <= present + SLACK_SECONDS]
     trusted = _longest_order(times, possible)
     if not trusted:  # our own clock may be the wrong one
         return list(accumulate(times, max))
@@ -31,7 +31,7 @@ def plausible(times: Sequence[float]) -> list[float]:
             corrected.append(min(max(time, earliest), max(present, earliest)))
             continue
         latest = times[trusted[following]]
-        if time >= max(earliest - SLACK, _EARLIEST):
+        if time >= max(earliest - SLACK_SECONDS, _EARLIEST_UNIX_TIME):
             corrected.append(min(max(time, earliest), latest))
         else:
             corrected.append(latest)

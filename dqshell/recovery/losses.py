@@ -14,7 +14,7 @@ from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
 from .inspect import age, only_in
 
-_SHOWN = 5  # lines of one kind
+_MAX_LINES_PER_KIND = 5
 NOTHING_LOST = "lost: nothing"
 
 
@@ -146,7 +146,7 @@ def _is_whole(directory: DataDirectory) -> bool:
 
 def _labelled_lines(label: str, texts: Sequence[str]) -> list[str]:
     """A line for each of the first texts, and one with the number of the others."""
-    lines = [f"{label}: {text}" for text in texts[:_SHOWN]]
-    if len(texts) > _SHOWN:
-        lines.append(f"{label}: {len(texts) - _SHOWN} more")
+    lines = [f"{label}: {text}" for text in texts[:_MAX_LINES_PER_KIND]]
+    if len(texts) > _MAX_LINES_PER_KIND:
+        lines.append(f"{label}: {len(texts) - _MAX_LINES_PER_KIND} more")
     return lines

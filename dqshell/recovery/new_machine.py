@@ -20,7 +20,7 @@ from . import placing
 from .data_owner import CLUSTER, INFO
 from .saved_member import MEMBER, SavedFile, SavedMember, lacking_files
 
-_OLD = ".before-recovery"
+_OLD_SUFFIX = ".before-recovery"
 
 
 @dataclass(frozen=True)
@@ -79,10 +79,10 @@ class NewMachine:
                     path.parent.mkdir(parents=True, exist_ok=True)
                     path.write_bytes(file.content)
             self.application.correct_files(
-                replace(recovered, directory=os.path.join(root, self.application.files.data)), _OLD
+                replace(recovered, directory=os.path.join(root, self.application.files.data)), _OLD_SUFFIX
             )
             for path in filter(Path.is_file, Path(root).rglob("*")):
-                if _OLD not in (name := str(path.relative_to(root))):
+                if _OLD_SUFFIX not in (name := str(path.relative_to(root))):
                     files[name] = replace(files.get(name, SavedFile(b"")), content=path.read_bytes())
         return replace(self.saved, files=files).encode()
 

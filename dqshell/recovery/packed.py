@@ -27,7 +27,7 @@ from .packed_file import FileHeader, Mark, read_head, unpack, unpack_as_needed
 
 SUFFIX = ".packed"
 
-LAST = 1 << 63
+END_INDEX = 1 << 63
 """After all entries."""
 
 
@@ -47,7 +47,7 @@ class PackedFolder(Folder):
     newest snapshot and everything after it.
     """
 
-    def __init__(self, path: str, first: int = LAST, last: int = LAST) -> None:
+    def __init__(self, path: str, first: int = END_INDEX, last: int = END_INDEX) -> None:
         super().__init__(path)
         self._range = first, last  # the first and the last entry that are wanted
 
@@ -189,7 +189,7 @@ class PackedFolder(Folder):
         """The first entry that may be the last one by this time, or one after all."""
         times = self.times(self.segments())
         position = bisect_left(list(times.values()), time)
-        return list(times)[position] if position < len(times) else LAST
+        return list(times)[position] if position < len(times) else END_INDEX
 
     def times(self, segments: Iterable[ClosedSegment]) -> dict[int, float]:
         """The times by which some entries of these segments were written, without those of a wrong clock."""

@@ -28,11 +28,11 @@ from zlib import crc32
 from ..system.atomic_file import scratch_file, scratch_space
 from ..system.interrupts import raise_if_interrupted
 
-VERSION = 2
+FORMAT_VERSION = 2
 
 _FORMAT = b"dqshell archive "
-_PART = 1 << 17
-_LONGEST_LINE = 1 << 26
+_CHECKSUM_PART_BYTES = 1 << 17
+_MAX_LINE_BYTES = 1 << 26
 _METHOD = {
     "id": lzma.FILTER_LZMA2,
     "preset": 0,
@@ -42,8 +42,8 @@ _METHOD = {
     "nice_len": 273,
     "depth": 1,  # pages are equal for long parts
 }
-_PIECE = 1 << 18
-_IN_MEMORY = 1 << 20  # bytes; larger files are unpacked to the disk
+_PIECE_BYTES = 1 << 18
+_MAX_IN_MEMORY_BYTES = 1 << 20  # larger files are unpacked to the disk
 
 
 @dataclass(frozen=True)
@@ -73,13 +73,13 @@ class FileHeader:
 
 def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
     """Compress `pieces`, which have `size` bytes, into a file. Raises OSError."""
-    head = b"%b%d %d\n" % (_FORMAT, VERSION, size)
+    head = b"%b%d %d\n" % (_FORMAT, FORMAT_VERSION, size)
     head += "".join(f"{mark.entry} {mark.time:.3f} {mark.term} {mark.since} {mark.sum}\n" for mark in marks).encode()
     if outline:
         head += b"outline %b\n" % b64encode(outline)
     parts: list[int] = []
-    if outline and size > _PART:
-        parts = [0] * -(-size // _PART)  # the division rounds up
+    if outline and size > _CHECKSUM_PART_BYTES:
+        parts = [0] * -(-size // _CHECKSUM_PART_BYTES)  # the division rounds up
     # The checksums of the parts are known only at the end. Zeros take the same room, and are overwritten then.
     file.write(_complete_header(head, parts))
     compressor = lzma.LZMACompressor(check=lzma.CHECK_CRC32, filters=[_METHOD])
@@ -89,9 +89,9 @@ def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mar
         file.write(compressor.compress(piece))
         rest = memoryview(piece)
         while parts and rest:
-            room = _PART - offset % _PART  # in the present part
+            room = _CHECKSUM_PART_BYTES - offset % _CHECKSUM_PART_BYTES  # in the present part
             chunk, rest = rest[:room], rest[room:]
-            parts[offset // _PART] = crc32(chunk, parts[offset // _PART])
+            parts[offset // _CHECKSUM_PART_BYTES] = crc32(chunk, parts[offset // _CHECKSUM_PART_BYTES])
             offset += len(chunk)
     file.write(compressor.flush())
     file.seek(0)
@@ -131,7 +131,7 @@ def unpack_as_needed(file: BinaryIO) -> BinaryIO:
 def _buffer_for(size: int) -> BinaryIO:
     """An empty file for content of this size: in memory if it is small, otherwise on the disk."""
     with scratch_space():
-        return scratch_file() if size > _IN_MEMORY else BytesIO()
+        return scratch_file() if size > _MAX_IN_MEMORY_BYTES else BytesIO()
 
 
 def _unpack_all(file: BinaryIO, size: int) -> BinaryIO:
@@ -163,14 +163,14 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
         raise_if_interrupted()
         piece = b""
         if decompressor.needs_input:
-            piece = file.read(_PIECE)
+            piece = file.read(_PIECE_BYTES)
             if not piece:
                 raise OSError("it is damaged: the file ends too early")
         try:
-            part += decompressor.decompress(piece, _PART - len(part))
+            part += decompressor.decompress(piece, _CHECKSUM_PART_BYTES - len(part))
         except lzma.LZMAError as error:
             raise OSError(f"it is damaged: {error}") from None
-        if len(part) == _PART or decompressor.eof:
+        if len(part) == _CHECKSUM_PART_BYTES or decompressor.eof:
             yield part
             part = b""
 
@@ -202,7 +202,7 @@ class _Unpacking(RawIOBase):
     def readinto(self, buffer: Any) -> int:
         while self._end < min(self._position + len(buffer), self._head.size):
             part = next(self._parts, b"")
-            if not part or crc32(part) != self._head.parts[self._end // _PART]:
+            if not part or crc32(part) != self._head.parts[self._end // _CHECKSUM_PART_BYTES]:
                 raise OSError("it is damaged: a checksum is wrong")
             _append(self._content, part)
             self._end += len(part)
@@ -218,10 +218,10 @@ def read_head(file: BinaryIO) -> FileHeader:
     first = file.readline(100)
     try:
         version, size = map(int, first.removeprefix(_FORMAT).split())
-        if not first.startswith(_FORMAT) or not 1 <= version <= VERSION:
+        if not first.startswith(_FORMAT) or not 1 <= version <= FORMAT_VERSION:
             raise OSError("it is damaged, or has a newer format")
         # The header ends with an empty line, or with the file.
-        lines = list(iter(lambda: file.readline(_LONGEST_LINE) or b"\n", b"\n"))
+        lines = list(iter(lambda: file.readline(_MAX_LINE_BYTES) or b"\n", b"\n"))
         if version > 1 and (not lines or lines.pop() != _checksum_line(b"".join([first, *lines]))):
             raise OSError("it is damaged: the checksum of its first lines is wrong")
         # The optional lines are taken from the end, so that only the marks remain.

@@ -8,13 +8,13 @@ from tempfile import mkstemp
 from typing import BinaryIO
 from urllib.parse import quote
 
-from ..data_directory.header import JOURNAL_MODE, database_size
+from ..data_directory.header import JOURNAL_MODE_OFFSET, database_size
 from ..errors import reason_of
 from ..system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
 
-_MOST_PAGES = 0xFFFFFFFE
+_SQLITE_MAX_PAGES = 0xFFFFFFFE
 _SQLITE_VERSION = slice(96, 100)  # in the first page
-_TOGETHER = 64  # pages written in one call
+_PAGES_PER_WRITE = 64
 # Python tells the codes of errors only from 3.11 on.
 _MACHINE_FAILURES = (
     "access permission denied",
@@ -48,9 +48,9 @@ class PageFile:
 
     def write(self, number: int, page: bytes) -> None:
         """Write a page."""
-        if number > _MOST_PAGES:
+        if number > _SQLITE_MAX_PAGES:
             return  # SQLite has no such page
-        if number != self.next or len(self.waiting) == _TOGETHER:
+        if number != self.next or len(self.waiting) == _PAGES_PER_WRITE:
             self.flush()
         if number == 1:
             self.size = database_size(page)
@@ -83,7 +83,7 @@ class PageFile:
         """Truncate the file to the database's size, and leave WAL mode, because there is no WAL."""
         self.flush()
         self.file.truncate(min(self.size, self.end))
-        self.put(b"\1\1", JOURNAL_MODE)
+        self.put(b"\1\1", JOURNAL_MODE_OFFSET)
 
 
 def is_machine_failure(error: sqlite3.Error) -> bool:

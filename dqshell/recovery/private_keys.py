@@ -8,8 +8,8 @@ import zlib
 from collections.abc import Iterator
 from contextlib import suppress
 
-_MOST_NESTED_ENCODINGS = 3  # a kubeconfig has two: DER in PEM, and that in base64
-_MOST_UNPACKED_BYTES = 1 << 24
+_MAX_NESTED_ENCODINGS = 3  # a kubeconfig has two: DER in PEM, and that in base64
+_MAX_UNPACKED_BYTES = 1 << 24
 
 _AS_TEXT = re.compile(rb"PRIVATE KEY( BLOCK)?-----|PuTTY-User-Key-File-|openssh-key-v1\0")
 _JSON_WEB_KEY = re.compile(rb'"kty\\?"\s*:'), re.compile(rb'"d\\?"\s*:')
@@ -30,7 +30,7 @@ _HEXADECIMAL = re.compile(rb"[0-9A-Fa-f]{96,}")
 _GZIP = b"\x1f\x8b\x08"
 
 
-def has_private_key(content: bytes, encodings: int = _MOST_NESTED_ENCODINGS) -> bool:
+def has_private_key(content: bytes, encodings: int = _MAX_NESTED_ENCODINGS) -> bool:
     """Whether a key is anywhere in these bytes, even an encrypted one, below at most so many `encodings`."""
     if _AS_TEXT.search(content) or has_der_key(content) or all(field.search(content) for field in _JSON_WEB_KEY):
         return True
@@ -49,7 +49,7 @@ def _decodings(content: bytes) -> Iterator[bytes]:
     """Yield what the parts of `content` that look encoded stand for."""
     if content.startswith(_GZIP):
         with suppress(zlib.error):
-            yield zlib.decompressobj(wbits=31).decompress(content, _MOST_UNPACKED_BYTES)
+            yield zlib.decompressobj(wbits=31).decompress(content, _MAX_UNPACKED_BYTES)
     # Without line breaks, other words may stick to the front of the encoded text. So each alignment is tried.
     joined = _LINE_BREAKS.sub(b"", content)
     for text in _BASE64.findall(joined):

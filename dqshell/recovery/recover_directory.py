@@ -51,8 +51,8 @@ COPY = ".copy-"  # of a mount point; the user makes it
 Texts = Mapping[str, str | bytes | None]
 """New contents of files, by name. Bytes may be secret, so only the owner can read their file."""
 
-_EXCHANGE = 2  # RENAME_EXCHANGE
-_HERE = -100  # AT_FDCWD
+_RENAME_EXCHANGE = 2
+_AT_FDCWD = -100
 
 
 def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> str:
@@ -294,7 +294,7 @@ def exchange(path: str, other: str) -> None:
     code = 0
     if renameat2 is None:
         code = errno.ENOSYS
-    elif renameat2(_HERE, os.fsencode(path), _HERE, os.fsencode(other), _EXCHANGE) != 0:
+    elif renameat2(_AT_FDCWD, os.fsencode(path), _AT_FDCWD, os.fsencode(other), _RENAME_EXCHANGE) != 0:
         code = ctypes.get_errno()
     if code in NOT_SUPPORTED:
         _exchange_in_steps(path, other)

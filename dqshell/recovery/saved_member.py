@@ -23,7 +23,7 @@ from .member_flaws import Flaw, Grade, flaw_of, has_known_form, misfits, partner
 
 MEMBER = "member.tar.gz"
 
-_FORMAT = 1
+_FORMAT_VERSION = 1
 _TEXTS = ("application", "address", "root", "owner")
 
 
@@ -90,7 +90,7 @@ class SavedMember:
         import tarfile
 
         texts = self.application_name, self.address, self.root, self.owner
-        facts = {"format": _FORMAT, **dict(zip(_TEXTS, texts, strict=True)), "withheld": self.withheld}
+        facts = {"format": _FORMAT_VERSION, **dict(zip(_TEXTS, texts, strict=True)), "withheld": self.withheld}
         packed = BytesIO()
         with tarfile.open(fileobj=packed, mode="w:gz", pax_headers={"comment": json.dumps(facts)}) as tar:
             for path, file in self.files.items():
@@ -128,7 +128,7 @@ def _decode(packed: bytes) -> SavedMember:
                 content = cast(BinaryIO, tar.extractfile(entry)).read()
                 files[entry.name] = SavedFile(content, entry.mode & 0o777, f"{entry.uname}:{entry.gname}")
             facts = json.loads(tar.pax_headers["comment"])
-        if facts["format"] != _FORMAT:
+        if facts["format"] != _FORMAT_VERSION:
             raise UnusableMember(f"{MEMBER}: it needs a newer dqshell")
         application_name, address, root, owner = (str(facts[name]) for name in _TEXTS)
         return SavedMember(application_name, address, root, owner, files, list(map(str, facts["withheld"])))

@@ -33,10 +33,10 @@ from .unknown_schema import THIS_SQLITE, cannot_read, load_schema, named, object
 
 ASK_THE_SERVER = "The server may have another version of SQLite. To check everything, run PRAGMA integrity_check there."
 
-_STEPS = 1_000_000  # steps of SQLite's virtual machine between two checks for an interrupt
+_STEPS_PER_INTERRUPT_CHECK = 1_000_000  # steps of SQLite's virtual machine between two checks for an interrupt
 _PAGES_AT_ONCE = 1024  # that are copied between two checks for an interrupt
-_MOST_FLAWS = 10
-_NO_LIMIT = (1 << 31) - 1
+_MAX_COMPLAINTS = 10
+_UNLIMITED_COMPLAINTS = (1 << 31) - 1
 
 _VIRTUAL_COLUMNS = """SELECT s.name, c.name FROM sqlite_master AS s, pragma_table_xinfo(s.name) AS c
     WHERE s.type = 'table' AND s.rootpage > 0 AND c.hidden = 2"""
@@ -131,7 +131,7 @@ class _Checker:
         self._simplified: set[str] = set()  # the names of tables and indexes in the copy
 
     def check(self, connection: sqlite3.Connection) -> None:
-        connection.set_progress_handler(self._must_stop, _STEPS)
+        connection.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
         unknown = skip_unknown(connection)
         # SQLite would complain that nothing uses the pages of a table or index that it has skipped.
         if any(item.root for item in unknown) or self._failure_of_run(connection):
@@ -139,7 +139,7 @@ class _Checker:
             with closing(sqlite3.connect("", isolation_level=None)) as copy:  # SQLite keeps it in a temporary file
                 connection.backup(copy, pages=_PAGES_AT_ONCE, progress=lambda *_: raise_if_interrupted())
                 copy.text_factory = connection.text_factory
-                copy.set_progress_handler(self._must_stop, _STEPS)
+                copy.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
                 unknown = skip_unknown(copy)  # this connection has not met them yet
                 self._check_copy(copy, unknown)
             if not unknown and not self.verdict.unchecked:  # the copy has passed as it is, but without these
@@ -178,13 +178,13 @@ class _Checker:
 
     def _run(self, connection: sqlite3.Connection) -> None:
         """Run the check, and sort SQLite's complaints."""
-        complaints = [str(row[0]) for row in connection.execute(f"PRAGMA {self._pragma}({_MOST_FLAWS})")]
+        complaints = [str(row[0]) for row in connection.execute(f"PRAGMA {self._pragma}({_MAX_COMPLAINTS})")]
         if complaints == ["ok"]:
             return
         computed = _Computed(connection, self._simplified)
         flaws = [complaint for complaint in complaints if not computed.explains(complaint)]
-        if not flaws and len(complaints) == _MOST_FLAWS:  # damage may come after any number of the others
-            with closing(connection.execute(f"PRAGMA {self._pragma}({_NO_LIMIT})")) as rows:
+        if not flaws and len(complaints) == _MAX_COMPLAINTS:  # damage may come after any number of the others
+            with closing(connection.execute(f"PRAGMA {self._pragma}({_UNLIMITED_COMPLAINTS})")) as rows:
                 flaws = next(([complaint] for (complaint,) in rows if not computed.explains(complaint)), [])
         self.verdict.flaws.extend(flaws)
         if computed.differing:

@@ -17,8 +17,8 @@ from ..wording import listed
 
 THIS_SQLITE = f"SQLite {sqlite3.sqlite_version} on this machine"
 
-_MOST_NAMED = 5
-_MOST_ARGUMENTS = 20
+_MAX_NAMED_OBJECTS = 5
+_MAX_FUNCTION_ARGUMENTS = 20
 
 
 def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
@@ -71,7 +71,7 @@ def missing_function(*_: object) -> None:
 
 def named(objects: Iterable[SchemaObject]) -> str:
     """The objects in a sentence: "the view a and the index b"."""
-    return listed([f"the {item.kind} {item.name}" for item in objects], _MOST_NAMED)
+    return listed([f"the {item.kind} {item.name}" for item in objects], _MAX_NAMED_OBJECTS)
 
 
 def cannot_read(unknown: Sequence[SchemaObject]) -> str:
@@ -132,7 +132,7 @@ def _accept_other_arguments(connection: sqlite3.Connection) -> None:
             counts.setdefault(name, set()).add(count)
     for name, known in counts.items():
         if min(known) >= 0:  # otherwise, it takes any number
-            for count in set(range(_MOST_ARGUMENTS + 1)) - known:
+            for count in set(range(_MAX_FUNCTION_ARGUMENTS + 1)) - known:
                 connection.create_function(name, count, missing_function, deterministic=True)
 
 

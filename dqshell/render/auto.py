@@ -16,12 +16,12 @@ from .table import Row, TableRenderer
 from .values import are_numbers
 
 # The first rows decide the form: so many, or those that arrive in this time.
-_FIRST_ROWS = 1000
-_FIRST_SECONDS = 0.1
+_SAMPLE_ROWS = 1000
+_SAMPLE_SECONDS = 0.1
 
-_LEAST_WIDTH = 4  # of a column, if late rows leave no room for readable ones
-_READABLE = 10  # the least width in which texts are wrapped
-_LONG_NAME = 20  # a longer name of a column is usually an expression, and may be wrapped
+_MIN_COLUMN_CHARACTERS = 4  # of a column, if late rows leave no room for readable ones
+_MIN_WRAP_CHARACTERS = 10  # the least width in which texts are wrapped
+_LONG_NAME_CHARACTERS = 20  # a longer name of a column is usually an expression, and may be wrapped
 _LONGEST_NUMBER = len("-1.2345678901234567e+300")
 
 
@@ -69,7 +69,7 @@ class FittedTable(TableRenderer):
         self._first_rows += rows  # they can be broken into lines only when the widths are known
 
     def _has_sampled_enough(self, seconds: float) -> bool:
-        return len(self._first_rows) >= _FIRST_ROWS or seconds >= _FIRST_SECONDS
+        return len(self._first_rows) >= _SAMPLE_ROWS or seconds >= _SAMPLE_SECONDS
 
     def _release(self) -> None:
         sample, self._first_rows = self._first_rows, []
@@ -114,7 +114,7 @@ class FittedTable(TableRenderer):
         """The narrowest columns that can still be read. Numbers and ordinary names stay on one line."""
         least = []
         for name, needed, types in zip(self._names, self._needed, self._types, strict=True):
-            width = max(_READABLE, min(self._width(name), _LONG_NAME))
+            width = max(_MIN_WRAP_CHARACTERS, min(self._width(name), _LONG_NAME_CHARACTERS))
             if are_numbers(types):
                 width = max(width, _LONGEST_NUMBER)
             least.append(min(abs(needed), width))
@@ -132,7 +132,7 @@ class FittedTable(TableRenderer):
         """Share the screen: the narrowest column that needs more room gets it first."""
         shares = self._least_widths()
         if not self._fits(shares):  # because of late rows, when it is too late for the vertical form
-            shares = [min(share, _LEAST_WIDTH) for share in shares]
+            shares = [min(share, _MIN_COLUMN_CHARACTERS) for share in shares]
         for _ in range(self._screen - self._borders - sum(shares)):
             cramped = [place for place, share in enumerate(shares) if share < abs(widths[place])]
             if not cramped:

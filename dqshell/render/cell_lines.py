@@ -14,7 +14,7 @@ from itertools import islice
 from .values import is_narrow
 
 # The width that sqlite3 uses for a column without a limit.
-_UNLIMITED = 1_000_000
+_UNLIMITED_WIDTH_CHARACTERS = 1_000_000
 
 _RUN = re.compile(rb"[\x20-\xff]+")
 _CHARACTER = re.compile(rb"[\x20-\xff][\x80-\xbf]*")
@@ -28,7 +28,7 @@ def lines(text: str, width: int, word_wrap: bool) -> list[str]:
     result = []
     start = 0
     while start >= 0:
-        line, start = _line(data, start, width or _UNLIMITED, word_wrap)
+        line, start = _line(data, start, width or _UNLIMITED_WIDTH_CHARACTERS, word_wrap)
         result.append(line)
     return result
 

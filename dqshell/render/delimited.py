@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from .renderer import Form, Page, Renderer, Write
 from .settings import Settings
-from .values import ROUNDED, escaped
+from .values import MIN_ROUNDED_INTEGER, escaped
 
 
 class List(Renderer):
@@ -66,8 +66,12 @@ class List(Renderer):
         return self._row_separator.join(rows) + self._row_separator
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        if self._settings.big_integers_as_text and (max(column) >= ROUNDED or min(column) <= -ROUNDED):
-            return [str(value) if -ROUNDED < value < ROUNDED else f"'{value}" for value in column]
+        if self._settings.big_integers_as_text and (
+            max(column) >= MIN_ROUNDED_INTEGER or min(column) <= -MIN_ROUNDED_INTEGER
+        ):
+            return [
+                str(value) if -MIN_ROUNDED_INTEGER < value < MIN_ROUNDED_INTEGER else f"'{value}" for value in column
+            ]
         return list(map(repr, column))
 
 

@@ -15,7 +15,7 @@ from .values import Value, json_escape, sanitize
 
 Nested = Value | dict[str, Value] | tuple[Value, ...]
 
-_EXACT = 2**53  # beyond this, readers that keep numbers as doubles round integers
+_MAX_EXACT_INTEGER = 2**53  # beyond this, readers that keep numbers as doubles round integers
 
 
 class Json(Renderer):
@@ -72,8 +72,12 @@ class Json(Renderer):
         return self._convert[type(cell)]((cell,))[0]
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        if self._settings.big_integers_as_text and (max(column) > _EXACT or min(column) < -_EXACT):
-            return [str(value) if -_EXACT <= value <= _EXACT else f'"{value}"' for value in column]
+        if self._settings.big_integers_as_text and (
+            max(column) > _MAX_EXACT_INTEGER or min(column) < -_MAX_EXACT_INTEGER
+        ):
+            return [
+                str(value) if -_MAX_EXACT_INTEGER <= value <= _MAX_EXACT_INTEGER else f'"{value}"' for value in column
+            ]
         return super()._integers(column)
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:

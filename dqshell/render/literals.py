@@ -14,9 +14,9 @@ from .renderer import Form, Page, Renderer
 from .values import Value, blob_literal, real_text
 
 _SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
-_MOST_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
-_TINY = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
-_SCALE = 2.0**-512
+_MAX_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
+_MIN_PLAIN_REAL = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
+_TINY_REAL_FACTOR = 2.0**-512
 _LINE_BREAK_MARKS = (("\n", ("\\n", "\\012")), ("\r", ("\\r", "\\015")))
 
 
@@ -114,14 +114,14 @@ def _real_literal(x: float) -> str:
 
 def _real_expression(x: float) -> str:
     """A REAL as a literal, or a tiny one as an application that needs no rounding."""
-    if 0 < abs(x) < _TINY:
-        return f"{_real_literal(x / _SCALE)}*{_real_literal(_SCALE)}"
+    if 0 < abs(x) < _MIN_PLAIN_REAL:
+        return f"{_real_literal(x / _TINY_REAL_FACTOR)}*{_real_literal(_TINY_REAL_FACTOR)}"
     return _real_literal(x)
 
 
 def _exact_text(text: str, literal: Callable[[str], str]) -> str:
     """A text as an expression, because no literal can contain a NUL, and a script must be UTF-8."""
-    if _SURROGATES.search(text) or text.count("\0") > _MOST_NULS:
+    if _SURROGATES.search(text) or text.count("\0") > _MAX_NULS:
         return f"CAST({blob_literal(text.encode('utf-8', 'surrogateescape'))} AS TEXT)"
     return "||char(0)||".join(map(literal, text.split("\0")))
 

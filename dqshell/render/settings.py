@@ -33,7 +33,7 @@ MODES: dict[str, tuple[str, str | None, str | None]] = {
 }
 MODE_NAMES = list(MODES)
 _TABLES = ("column", "table", "box", "markdown", "auto")
-_SAME = {"qbox": "box", "tabs": "list"}  # modes that differ from another one only in their settings
+_BASE_MODES = {"qbox": "box", "tabs": "list"}  # modes that differ from another one only in their settings
 
 # Formats of the package tabulate. They are for small results, because tabulate needs all rows at once. Names that both
 # have, such as html and tsv, select ours.
@@ -110,7 +110,7 @@ class Settings:
         blobs = options.get("blobs", "")
         if name in ("insert", "quote") and blobs in ("base64", "text"):
             raise InterfaceError(f"{name} writes blobs as SQL, so it has no --blobs {blobs}")
-        self.mode = _SAME.get(name, name)
+        self.mode = _BASE_MODES.get(name, name)
         self._set_separators(name)
         if name == "column" and not self._headers_chosen:
             self._headers = True

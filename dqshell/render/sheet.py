@@ -11,11 +11,11 @@ from collections.abc import Sequence
 
 from ..errors import InterfaceError
 from .renderer import Page, Renderer
-from .values import ROUNDED, escaped
+from .values import MIN_ROUNDED_INTEGER, escaped
 
-_MOST_ROWS = 1 << 20
-_MOST_COLUMNS = 1 << 14
-_MOST_CHARACTERS = 32767
+_MAX_SHEET_ROWS = 1 << 20
+_MAX_SHEET_COLUMNS = 1 << 14
+_MAX_CELL_CHARACTERS = 32767
 
 _TEXT = '<c t="inlineStr"><is><t xml:space="preserve">%s</t></is></c>'
 # XML cannot contain these characters. A text that looks like their escapes must be escaped, too.
@@ -31,11 +31,11 @@ class Sheet(Renderer):
     _last = "</sheetData></worksheet>"
 
     def _prepare(self) -> None:
-        self._room = _MOST_ROWS
+        self._room = _MAX_SHEET_ROWS
         if self._settings.headers:
             self._room -= 1
-        if len(self._names) > _MOST_COLUMNS:
-            raise InterfaceError(f"a spreadsheet has at most {_MOST_COLUMNS:,} columns", advice="Write csv.")
+        if len(self._names) > _MAX_SHEET_COLUMNS:
+            raise InterfaceError(f"a spreadsheet has at most {_MAX_SHEET_COLUMNS:,} columns", advice="Write csv.")
 
     def _head(self) -> str:
         names = ""
@@ -49,13 +49,18 @@ class Sheet(Renderer):
     def _page(self, page: Page) -> str:
         self._room -= len(page)
         if self._room < 0:
-            raise InterfaceError(f"a spreadsheet has at most {_MOST_ROWS:,} rows", advice="Write csv, or fewer rows.")
+            raise InterfaceError(
+                f"a spreadsheet has at most {_MAX_SHEET_ROWS:,} rows", advice="Write csv, or fewer rows."
+            )
         rows = "</row><row>".join(map("".join, zip(*self._cells(page), strict=True)))
         return f"<row>{rows}</row>"
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        if max(column) >= ROUNDED or min(column) <= -ROUNDED:
-            return [f"<c><v>{value}</v></c>" if -ROUNDED < value < ROUNDED else _TEXT % value for value in column]
+        if max(column) >= MIN_ROUNDED_INTEGER or min(column) <= -MIN_ROUNDED_INTEGER:
+            return [
+                f"<c><v>{value}</v></c>" if -MIN_ROUNDED_INTEGER < value < MIN_ROUNDED_INTEGER else _TEXT % value
+                for value in column
+            ]
         return [f"<c><v>{value}</v></c>" for value in column]
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
@@ -66,9 +71,9 @@ class Sheet(Renderer):
         together = "".join(column)
         if _SURROGATES.search(together):
             raise InterfaceError("a text is not UTF-8, so it cannot be in a spreadsheet", advice="Write csv.")
-        if max(map(len, column)) > _MOST_CHARACTERS:
+        if max(map(len, column)) > _MAX_CELL_CHARACTERS:
             raise InterfaceError(
-                f"a text or blob is longer than {_MOST_CHARACTERS:,} characters, the most in a spreadsheet's cell",
+                f"a text or blob is longer than {_MAX_CELL_CHARACTERS:,} characters, the most in a spreadsheet's cell",
                 advice="Write csv.",
             )
         if _ESCAPED.search(together):

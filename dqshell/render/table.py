@@ -25,7 +25,7 @@ Row = Sequence[str]
 SAMPLE_BYTES = 4 << 20
 SAMPLE_SECONDS = 1.0
 
-_AT_ONCE = 1 << 20  # characters in one write; a single huge cell makes every line huge
+_CHARACTERS_PER_WRITE = 1 << 20  # characters in one write; a single huge cell makes every line huge
 
 _CONTROLS = re.compile("[\x00-\x1f]")
 
@@ -128,7 +128,7 @@ class ColumnRenderer(Renderer):
         self._write_lines(rows, ends)
 
     def _write_lines(self, rows: Sequence[Row], ends: list[bool]) -> None:
-        count = _AT_ONCE // (sum(map(abs, self._widths)) + 1) + 1
+        count = _CHARACTERS_PER_WRITE // (sum(map(abs, self._widths)) + 1) + 1
         for start in range(0, len(rows), count):
             self._write(self._lines(rows[start : start + count], ends[start : start + count]))
 

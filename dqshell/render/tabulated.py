@@ -14,8 +14,8 @@ from .values import are_numbers, markdown_cell, without_nul
 
 _OF_MARKDOWN = ("github", "pipe")
 
-MOST_ROWS = 10_000
-MOST_CHARACTERS = 4_000_000
+MAX_RESULT_ROWS = 10_000
+MAX_RESULT_CHARACTERS = 4_000_000
 
 
 class Tabulated(Renderer):
@@ -27,7 +27,7 @@ class Tabulated(Renderer):
         super().__init__(settings, write)
         self._rows: list[tuple[str, ...]] = []
         self._kinds: list[set[type]] = []  # types of the values, by column
-        self._room = MOST_CHARACTERS
+        self._room = MAX_RESULT_CHARACTERS
 
     def rows(self, page: Page) -> None:
         """Add rows. Raises InterfaceError if there are too many; then nothing is written."""
@@ -42,11 +42,12 @@ class Tabulated(Renderer):
         rows = list(zip(*cells, strict=True))
         self._rows += rows
         self._room -= sum(map(len, map("".join, rows)))
-        if len(self._rows) > MOST_ROWS or self._room < 0:
+        if len(self._rows) > MAX_RESULT_ROWS or self._room < 0:
             self._rows.clear()
             raise InterfaceError(
-                f"mode {self._settings.mode} is for results of at most {MOST_ROWS:,} rows or "
-                f"{MOST_CHARACTERS:,} characters, since it holds them in memory; this one has more, and is not shown",
+                f"mode {self._settings.mode} is for results of at most {MAX_RESULT_ROWS:,} rows or "
+                f"{MAX_RESULT_CHARACTERS:,} characters, since it holds them in memory; "
+                "this one has more, and is not shown",
                 advice="Choose a mode that streams, like box, table or markdown, or fewer rows (LIMIT).",
             )
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 Value = int | float | str | bytes | None
 
-ROUNDED = 10**15  # integers from here on have more digits than a spreadsheet keeps
+MIN_ROUNDED_INTEGER = 10**15  # integers from here on have more digits than a spreadsheet keeps
 
 
 def real_text(x: float) -> str:

@@ -15,7 +15,7 @@ from ..driver.node.cut_results import harmless_end
 from ..errors import Cancelled, InterfaceError
 from ..system.deadline import Deadline
 from ..system.interrupts import note
-from ..system.keyboard import LONGEST_LINE_BYTES
+from ..system.keyboard import MAX_LINE_BYTES
 from ..system.shell_command import GIVEN
 from ..wording import counted, plural
 from .appearance import prompt
@@ -44,10 +44,11 @@ _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
 
 _COMMIT, _ROLL_BACK, _STAY = ("c", "commit"), ("r", "rollback", "roll back"), ("s", "stay")
 
-_LOOK = 0.2  # seconds between two looks at a query that delays the end
-_WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
-_WAIT_FOR_NAMES = 1.0  # the same if it names the databases of the cluster
-_WAIT_FOR_LEADER = 3.0  # seconds more if a startup command needs the leader; a silent node delays a look by one or two
+_EXIT_POLL_SECONDS = 0.2  # seconds between two looks at a query that delays the end
+_STATE_WAIT_SECONDS = 0.2  # seconds that the first prompt waits for the cluster, to show its state
+_NAMES_WAIT_SECONDS = 1.0  # the same if it names the databases of the cluster
+# Seconds more if a startup command needs the leader; a silent node delays a look by one or two.
+_LEADER_WAIT_SECONDS = 3.0
 
 
 class Prompt:
@@ -126,7 +127,7 @@ class Prompt:
 
     def _greet(self) -> None:
         session, console = self._interpreter.session, self._console
-        self._background.wait(_WAIT_FOR_STATE if session.database else _WAIT_FOR_NAMES)
+        self._background.wait(_STATE_WAIT_SECONDS if session.database else _NAMES_WAIT_SECONDS)
         state = WITHOUT_CLUSTER
         if isinstance(self._interpreter.commands["nodes"], ClusterCommand):  # files have a command that refuses
             state = state_of_cluster(console.cluster, console.view, session.addresses)
@@ -140,7 +141,7 @@ class Prompt:
             return True
         if self._console.view is None:
             with suppress(Cancelled):
-                self._background.wait(_WAIT_FOR_LEADER)
+                self._background.wait(_LEADER_WAIT_SECONDS)
         view = self._console.view
         return self._interpreter.session.node is not None or (view is not None and view.leader_is_confirmed)
 
@@ -181,7 +182,7 @@ class Prompt:
         deadline = Deadline(self._interpreter.session.limits.discard)
         try:
             console.danger(f"dqshell ends when the query has ended. To end it now, press Ctrl-C, and {way_out}")
-            while harmless_end() and deadline.pause(_LOOK):
+            while harmless_end() and deadline.pause(_EXIT_POLL_SECONDS):
                 console.discarding(console.waits)
         except Cancelled:
             self._has_come_back = True
@@ -247,7 +248,7 @@ class Prompt:
         return True
 
     def _refuse_cut_line(self) -> None:
-        reason = f"the terminal has cut off a line after {LONGEST_LINE_BYTES} bytes, so the input was not run"
+        reason = f"the terminal has cut off a line after {MAX_LINE_BYTES} bytes, so the input was not run"
         self._runner.refuse(InterfaceError(reason, advice="Put it into a file, and run that with .read FILE."))
         self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
 

@@ -64,7 +64,7 @@ def text_of(parts: StyleAndTextTuples) -> str:
 
 _BAR = "class:bottom-toolbar"
 _BAD = f"{_BAR}.bad"
-_LEAST_WIDTH = 30  # columns for the cluster beside a reminder
+_MIN_CLUSTER_COLUMNS = 30  # columns for the cluster beside a reminder
 
 
 def forgotten(transaction: Transaction, now: float) -> str:
@@ -86,7 +86,7 @@ def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = ""
     if reminder:
         text = f" {reminder} "[:width]
         rest = width - len(text)
-        if rest <= _LEAST_WIDTH:
+        if rest <= _MIN_CLUSTER_COLUMNS:
             return [(_BAD, text)]
         return [(_BAD, text), *toolbar(view, rest)]
     if view is None:

@@ -25,9 +25,9 @@ from ..system.threads import Inbox, start_thread
 from .catalog import SchemaNames, fetch
 from .console import PromptConsole
 
-PERIOD = 3.0  # seconds between two looks
-_STEP = 1.0  # seconds for each step with a node; slower nodes are shown as silent
-_IDLE = 1.5  # seconds; a user who was active so recently will soon notice a problem anyway
+POLL_SECONDS = 3.0
+_STEP_TIMEOUT_SECONDS = 1.0  # seconds for each step with a node; slower nodes are shown as silent
+_RECENT_USE_SECONDS = 1.5  # a user who was active so recently will soon notice a problem anyway
 _KEEPS_TRYING = "dqshell keeps trying to connect. For a diagnosis, run .health"
 
 
@@ -72,7 +72,7 @@ class Background:
             begun = clock.monotonic()
             session = self.interpreter.session
             usual = session.network
-            network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
+            network = Network(min(_STEP_TIMEOUT_SECONDS, usual.timeout), usual.dial, usual.transport)
             network.remembered = usual.remembered
             network.application = usual.application
             view = probe.look(session.addresses, network, cluster=session.cluster)
@@ -82,7 +82,7 @@ class Background:
                 self.keeper.check_connection(view, begun)
                 self.console.refresh()
             self._has_looked.put(True)
-            self._wake.take(PERIOD)
+            self._wake.take(POLL_SECONDS)
 
     def look_back(self) -> None:
         """Confirm what was read, and report a failure soon."""
@@ -179,7 +179,7 @@ class SessionKeeper:
             session = self._session()
             if session.node is not None:
                 self._is_outage_told = False
-                if clock.monotonic() - self._last_use < _IDLE:
+                if clock.monotonic() - self._last_use < _RECENT_USE_SECONDS:
                     return
             elif session.found_no_leader:  # a statement has failed with that error
                 self._is_outage_told = True

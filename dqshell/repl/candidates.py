@@ -16,8 +16,8 @@ from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS,
 
 _MAX_CANDIDATES = 200
 # A lower rank comes first. These are added to that of a name which has the typed text further inside.
-_AT_A_PART = 100
-_ANYWHERE = 200
+_PART_MATCH_PENALTY = 100
+_INNER_MATCH_PENALTY = 200
 _OF_INDEXES = (["INDEX_INFO", "("], ["INDEX_XINFO", "("])  # after PRAGMA
 
 
@@ -96,9 +96,9 @@ class _Offers:
             if folded.startswith(typed):
                 self._add(as_sql(name), rank, place, kind)
             elif f"_{typed}" in folded:
-                self._add(as_sql(name), rank + _AT_A_PART, place, kind)
+                self._add(as_sql(name), rank + _PART_MATCH_PENALTY, place, kind)
             else:
-                self._add(as_sql(name), rank + _ANYWHERE, place, kind)
+                self._add(as_sql(name), rank + _INNER_MATCH_PENALTY, place, kind)
 
     def _add(self, text: str, rank: int, place: int, kind: str, end: str = "") -> None:
         self._ranked.setdefault(text + end, (rank, place, len(self._ranked), kind))

@@ -245,7 +245,7 @@ def _in_background() -> bool:
 
 # The line below a result.
 
-_NOTEWORTHY = 2.0  # milliseconds; a lower latency is not worth mentioning
+_MIN_SHOWN_LATENCY_MS = 2.0
 
 
 def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -> str:
@@ -258,7 +258,7 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -
         time = f"{done.seconds:.2f} s"
     else:
         time = f"{milliseconds:.1f} ms"
-        if latency is not None and _NOTEWORTHY <= latency <= milliseconds:
+        if latency is not None and _MIN_SHOWN_LATENCY_MS <= latency <= milliseconds:
             time += f", {latency:.1f} ms of it network"
     if done.went_on:  # the time is only that until the first rows
         time = f"the first after {time}"

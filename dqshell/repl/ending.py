@@ -11,10 +11,10 @@ from types import FrameType
 
 from ..driver.sessions.background import finish_all
 from ..system import clock
-from ..system.interrupts import ONCE
+from ..system.interrupts import SAME_SIGNAL_SECONDS
 
 # Disable marks around pasted text, wrap lines, and show the cursor.
-_AS_BEFORE = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
+_RESET_TERMINAL = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
 
 
 @contextmanager
@@ -35,7 +35,7 @@ def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[N
         signal.signal(number, signal.SIG_DFL)
         try:
             termios.tcsetattr(terminal, termios.TCSANOW, modes)
-            os.write(terminal, _AS_BEFORE)
+            os.write(terminal, _RESET_TERMINAL)
         except (termios.error, OSError):
             pass  # the terminal is closed
         os.kill(os.getpid(), number)
@@ -45,7 +45,7 @@ def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[N
             end(number)
         received.append(number)
         signal.signal(number, signal.SIG_IGN)
-        clock.sleep_uninterrupted(ONCE)  # a terminal that is closed sends its signal twice
+        clock.sleep_uninterrupted(SAME_SIGNAL_SECONDS)  # a terminal that is closed sends its signal twice
         signal.signal(number, on_signal)
         if not stop_work():
             finish_all()  # the background may be reading the schema

@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from prompt_toolkit.search import SearchState
 
 
-_LONGEST_ENTRY = 1 << 16  # characters of an entry in the file, because every key searches all entries
+_MAX_ENTRY_CHARACTERS = 1 << 16  # characters of an entry in the file, because every key searches all entries
 # Bytes that are read, from the end: some 10,000 entries. A search takes 5 µs for each, and a key starts several.
-_TAIL_SIZE = 1 << 20
+_TAIL_BYTES = 1 << 20
 
 
 class InputHistory(History):
@@ -74,7 +74,7 @@ class InputHistory(History):
 
     def store(self, entry: str) -> bool:
         """Add an entry to the file, if it may be there. Returns whether it is."""
-        if len(entry) > _LONGEST_ENTRY or without_keys(entry) != entry:
+        if len(entry) > _MAX_ENTRY_CHARACTERS or without_keys(entry) != entry:
             return False
         lines = "".join(f"+{line}\n" for line in entry.split("\n"))
         self.add(f"\n# {datetime.now()}\n{lines}")
@@ -118,9 +118,9 @@ def _tail_of(path: str) -> bytes:
     data = b""
     if os.path.isfile(path):
         with suppress(OSError), open(path, "rb") as file:
-            begin = max(os.fstat(file.fileno()).st_size - _TAIL_SIZE, 0)
+            begin = max(os.fstat(file.fileno()).st_size - _TAIL_BYTES, 0)
             file.seek(begin)
-            data = file.read(_TAIL_SIZE)
+            data = file.read(_TAIL_BYTES)
             if begin:  # leave out a part of an entry
                 data = data[data.find(b"\n# ") + 1 :]
     return data

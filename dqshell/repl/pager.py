@@ -34,9 +34,9 @@ class Pager:
 
     USUAL = "less -SRXF"
     _WRAPPING = "less -RXF"  # for lines that do not fit, which -S would cut
-    _NOT_RUN = (126, 127)  # the shell's exit codes if a command cannot be run
-    _PIPE = 1 << 16  # bytes that a pipe accepts without a reader
-    _MOMENT = 0.3  # seconds for which a possibly short result is held back
+    _NOT_RUN_EXIT_CODES = (126, 127)  # the shell's exit codes if a command cannot be run
+    _PIPE_CAPACITY_BYTES = 1 << 16  # bytes that a pipe accepts without a reader
+    _HOLD_BACK_SECONDS = 0.3  # seconds for which a possibly short result is held back
 
     def __init__(self, environment: Environment, command: str, is_left: Callable[[], bool] = bool) -> None:
         self._environment = environment
@@ -84,7 +84,7 @@ class Pager:
 
     def flush(self) -> None:
         """Show what there is, because more output may take a while."""
-        if self._held and not self._has_seen_enough and clock.monotonic() - self._begun > self._MOMENT:
+        if self._held and not self._has_seen_enough and clock.monotonic() - self._begun > self._HOLD_BACK_SECONDS:
             self._start()
 
     def _start(self) -> None:
@@ -104,7 +104,7 @@ class Pager:
         self._send(self._input, "".join(held))
 
     def _send(self, pipe: Writer, text: str) -> None:
-        if len(self._sent) < self._PIPE:
+        if len(self._sent) < self._PIPE_CAPACITY_BYTES:
             self._sent += text
         try:
             data = text.encode("utf-8", "surrogateescape")
@@ -123,7 +123,7 @@ class Pager:
         """Wait until the user has left the pager. If it could not be run, write its input to the screen."""
         assert self._process is not None
         code = wait_for_end(self._process, has_terminal=True)
-        if code in self._NOT_RUN and not self._is_missing:
+        if code in self._NOT_RUN_EXIT_CODES and not self._is_missing:
             self._is_missing = True
             self._environment.stdout.write(self._sent)
         return code

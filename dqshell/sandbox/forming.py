@@ -16,9 +16,9 @@ HOST = "127.0.0.1"
 
 # Seconds for one answer of a node, and for all nodes to form a cluster. Limits for a machine in trouble; with
 # libdqlite's own timing, each voter takes about one second.
-_ANSWER_LIMIT = 10.0
-_FORM_LIMIT = 30.0
-_POLL = 0.003
+_ANSWER_LIMIT_SECONDS = 10.0
+_FORM_LIMIT_SECONDS = 30.0
+_POLL_SECONDS = 0.003
 
 _HOST_NAME = "dqshell-sandbox"  # in the certificate
 _OPENSSL = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650".split()
@@ -72,10 +72,10 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
     it may lose the leadership in the meantime, so each round looks again at what is left to do. Raises SandboxError.
     """
     wanted = {id: SPARE if id in spares else VOTER for id in members}
-    deadline = Deadline(_FORM_LIMIT)
+    deadline = Deadline(_FORM_LIMIT_SECONDS)
     problem = "they do not agree on a leader"
     while True:
-        view = look(members.values(), network, _ANSWER_LIMIT)
+        view = look(members.values(), network, _ANSWER_LIMIT_SECONDS)
         lists = [{member.id: member.role for member in node.members} for node in view.voters]
         all_voters_agree = lists == [wanted] * (len(members) - len(spares))
         if all_voters_agree and all(node.named_leader for node in view.voters):
@@ -85,13 +85,13 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
                 _admit(members, wanted, view.leader.address, network)
         except Error as error:
             problem = error.message
-        if not deadline.pause(_POLL):
-            raise SandboxError(f"the nodes did not become a cluster within {_FORM_LIMIT:g} s: {problem}")
+        if not deadline.pause(_POLL_SECONDS):
+            raise SandboxError(f"the nodes did not become a cluster within {_FORM_LIMIT_SECONDS:g} s: {problem}")
 
 
 def _admit(members: Mapping[int, str], wanted: Mapping[int, int], leader: str, network: Network) -> None:
     """Ask the leader to add the members that it lacks, and to promote those that are to vote."""
-    with network.connect(leader, _ANSWER_LIMIT) as connection:
+    with network.connect(leader, _ANSWER_LIMIT_SECONDS) as connection:
         roles = {member.id: member.role for member in connection.cluster()}
         for id, address in members.items():
             if id not in roles:

@@ -17,9 +17,9 @@ from contextlib import suppress
 from functools import partial
 
 # Seconds. The kernel accepts connections for a frozen node, which then never answers.
-_CONNECT = 1.0
-_HANDSHAKE = 5.0
-_PIECE = 1 << 16
+_CONNECT_SECONDS = 1.0
+_HANDSHAKE_SECONDS = 5.0
+_PIECE_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
@@ -47,7 +47,7 @@ class Gate:
     def connect(self, address: str) -> int:
         """Connect to another node, and return the socket's descriptor. Raises OSError if nothing listens there."""
         host, port = address.rsplit(":", 1)
-        wire = socket.create_connection((host, int(port)), _CONNECT)
+        wire = socket.create_connection((host, int(port)), _CONNECT_SECONDS)
         inner, outer = socket.socketpair()
         # The node must not wait for the handshake, because its few threads also write to its disk.
         _start_thread(_relay, wire, self._client.wrap_socket, outer)
@@ -73,7 +73,7 @@ def _start_thread(work: Callable[..., None], *arguments: object) -> None:
 def _relay(wire: socket.socket, shake_hands: Callable[[socket.socket], ssl.SSLSocket], inner: socket.socket) -> None:
     """Pass bytes between a node and its peer until one of them ends."""
     with inner, wire, suppress(OSError):  # when one side ends, so does the other
-        wire.settimeout(_HANDSHAKE)
+        wire.settimeout(_HANDSHAKE_SECONDS)
         wire.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         with shake_hands(wire) as secured:
             _pass_on(secured, inner)
@@ -89,7 +89,7 @@ def _pass_on(secured: ssl.SSLSocket, inner: socket.socket) -> None:
         for source, sink in ((secured, inner), (inner, secured)):
             with suppress(*_WOULD_BLOCK):
                 if not waiting[source]:
-                    waiting[source] = source.recv(_PIECE)
+                    waiting[source] = source.recv(_PIECE_BYTES)
                     if not waiting[source]:
                         return
                     moved = True

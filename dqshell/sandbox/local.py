@@ -41,7 +41,7 @@ BOOTSTRAP_ID = 1
 # The default launcher of sandboxes. The tests use it to run the nodes on another libdqlite.
 LAUNCHER_VARIABLE = "DQSHELL_TEST_LAUNCHER"
 
-STOP_LIMIT = 30.0  # seconds; a limit for a machine in trouble. An idle node stops in 0.1 s
+STOP_LIMIT_SECONDS = 30.0  # a limit for a machine in trouble. An idle node stops in 0.1 s
 
 
 @dataclass(frozen=True)
@@ -311,9 +311,9 @@ class Sandbox(SandboxRecord):
     def _end(self, number: int, *signals: signal.Signals) -> None:
         """Send these signals to a node, and wait for its end. Raises SandboxError."""
         node, pid = self._running_node(number)
-        if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT, sleep=clock.sleep):
+        if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT_SECONDS, sleep=clock.sleep):
             raise SandboxError(
-                f"node {number} did not end within {STOP_LIMIT:g} s",
+                f"node {number} did not end within {STOP_LIMIT_SECONDS:g} s",
                 advice=f"`kill {number}` does not wait.",
             )
 

@@ -30,13 +30,13 @@ SQLITE = "libsqlite3.so.0"
 # So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory. 1.18.1
 # reports 1.18.0.
 FATAL_SNAPSHOTS = 11700, 11701, 11702, 11800, 11801
-RARE_SNAPSHOTS = 1 << 15
+ENTRIES_PER_RARE_SNAPSHOT = 1 << 15
 
 # Exit codes; 1 is any other failure.
-USAGE = 2
-NO_LIBRARY = 3
-PORT_TAKEN = 4
-NO_DIRECTORY = 5
+EXIT_USAGE = 2
+EXIT_NO_LIBRARY = 3
+EXIT_PORT_TAKEN = 4
+EXIT_NO_DIRECTORY = 5
 
 
 class NodeError(Exception):
@@ -52,7 +52,7 @@ def _open_library() -> ctypes.CDLL:
     try:
         return ctypes.CDLL(path)
     except OSError as error:
-        raise NodeError(NO_LIBRARY, f"{path} cannot be loaded: {error}") from error
+        raise NodeError(EXIT_NO_LIBRARY, f"{path} cannot be loaded: {error}") from error
 
 
 def _load_system_sqlite() -> None:
@@ -126,7 +126,7 @@ def take_port(address: str) -> socket.socket:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((host, int(port)))
     except OSError as error:
-        raise NodeError(PORT_TAKEN, f"{address} cannot be used: {error.strerror}") from error
+        raise NodeError(EXIT_PORT_TAKEN, f"{address} cannot be used: {error.strerror}") from error
     return reservation
 
 
@@ -135,9 +135,9 @@ def enter(directory: str) -> None:
     try:
         os.chdir(directory)
     except OSError as error:
-        raise NodeError(NO_DIRECTORY, f"{directory} cannot be used: {error.strerror}") from error
+        raise NodeError(EXIT_NO_DIRECTORY, f"{directory} cannot be used: {error.strerror}") from error
     if not os.access(".", os.W_OK | os.X_OK):
-        raise NodeError(NO_DIRECTORY, f"{directory} is not writable")
+        raise NodeError(EXIT_NO_DIRECTORY, f"{directory} is not writable")
 
 
 def undo_truncation() -> None:
@@ -216,7 +216,10 @@ def run(
             check("set_busy_timeout", library.dqlite_node_set_busy_timeout(node, 0))
         if library.dqlite_version_number() in FATAL_SNAPSHOTS:
             # The second number (changes kept after a snapshot) must not be less than the first.
-            check("set_snapshot_params", library.dqlite_node_set_snapshot_params(node, RARE_SNAPSHOTS, RARE_SNAPSHOTS))
+            check(
+                "set_snapshot_params",
+                library.dqlite_node_set_snapshot_params(node, ENTRIES_PER_RARE_SNAPSHOT, ENTRIES_PER_RARE_SNAPSHOT),
+            )
         check("start", library.dqlite_node_start(node))
         print("ready", flush=True)
         signal.sigwait(signals)
@@ -230,7 +233,7 @@ def main(arguments: list[str]) -> int:
     os.closerange(3, 1024)
     if len(arguments) not in (5, 7):
         print("error: usage: node.py ID ADDRESS DIRECTORY LATENCY_MS FAILURE_DOMAIN [CERT KEY]", flush=True)
-        return USAGE
+        return EXIT_USAGE
     node_id, address, directory, latency_ms, failure_domain, *pair = arguments
     try:
         run(int(node_id), address, directory, int(latency_ms), int(failure_domain), pair)

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 SCRIPT = "node.py"
 
-_POLL = 0.002  # seconds between two looks at a process that is ending
+_POLL_SECONDS = 0.002  # seconds between two looks at a process that is ending
 
 
 def interpreter(script: str) -> list[str]:
@@ -152,7 +152,7 @@ def send(
     while not _has_ended(pid, status.start_time):
         if time.monotonic() >= deadline:
             return False
-        sleep(_POLL)
+        sleep(_POLL_SECONDS)
     exit_code(pid)  # if it is our child, it stays a zombie until we ask
     return True
 

@@ -13,9 +13,9 @@ from . import node as node_script
 from . import processes
 from .forming import PortTaken, check_ports
 
-START_LIMIT = 30.0  # seconds; a limit for a machine in trouble. A node starts in 0.1 s
-_POLL = 0.003
-_DYING = 2.0  # seconds for which a node that has ended may still hold its port
+START_LIMIT_SECONDS = 30.0  # a limit for a machine in trouble. A node starts in 0.1 s
+_POLL_SECONDS = 0.003
+_PORT_RELEASE_SECONDS = 2.0  # seconds for which a node that has ended may still hold its port
 
 
 def start_nodes(sandbox: SandboxRecord, nodes: Iterable[SandboxNode]) -> None:
@@ -26,7 +26,7 @@ def start_nodes(sandbox: SandboxRecord, nodes: Iterable[SandboxNode]) -> None:
         pid = processes.spawn(_command(sandbox, node), str(node.log))
         started.append((node, pid, offset))
     for node, pid, offset in started:
-        problem = f"node {node.number} did not start within {START_LIMIT:g} s; its log is {node.log}"
+        problem = f"node {node.number} did not start within {START_LIMIT_SECONDS:g} s; its log is {node.log}"
         wait_until(partial(_is_ready, node, pid, offset), problem)
 
 
@@ -50,21 +50,21 @@ def _is_ready(node: SandboxNode, pid: int, offset: int) -> bool:
 
 
 def wait_until(condition: Callable[[], object], problem: str) -> None:
-    """Wait for a condition. Raises SandboxError with the text `problem` after START_LIMIT."""
-    deadline = Deadline(START_LIMIT)
+    """Wait for a condition. Raises SandboxError with the text `problem` after START_LIMIT_SECONDS."""
+    deadline = Deadline(START_LIMIT_SECONDS)
     while not condition():
-        if not deadline.pause(_POLL):
+        if not deadline.pause(_POLL_SECONDS):
             raise SandboxError(problem)
 
 
 def wait_for_port(port: int) -> None:
     """Wait for a port that a node which just ended may still hold. Raises PortTaken."""
-    deadline = Deadline(_DYING)
+    deadline = Deadline(_PORT_RELEASE_SECONDS)
     while True:
         try:
             return check_ports([port])
         except PortTaken:
-            if not deadline.pause(_POLL):
+            if not deadline.pause(_POLL_SECONDS):
                 raise
 
 
@@ -80,7 +80,7 @@ def log_of(node: SandboxNode, offset: int = 0) -> str:
 
 def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
     """The error for a node that ended with `code` before it was ready."""
-    if code == node_script.NO_LIBRARY:
+    if code == node_script.EXIT_NO_LIBRARY:
         variable = node_script.LIBRARY_VARIABLE
         if named := os.environ.get(variable):
             return SandboxError(
@@ -88,7 +88,7 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
                 advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
             )
         return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
-    if code == node_script.PORT_TAKEN:
+    if code == node_script.EXIT_PORT_TAKEN:
         return PortTaken(int(node.address.rpartition(":")[2]))
     reason = f"it ended with code {code}"
     if lines := output.strip().splitlines():

@@ -29,7 +29,7 @@ _NOT_FOR_ANYBODY = (
     "No privilege is missing. dqlite allows nobody to use other files, or to change how a database is stored."
 )
 # For the habits of other databases, by the server's text in lower case.
-_HABITS = {
+_ADVICE_BY_ERROR = {
     'near "ilike": syntax error': "SQLite has no ILIKE. Its LIKE ignores the case of ASCII letters.",
     'unrecognized token: ":"': "SQLite has no :: for types. Write CAST(VALUE AS TYPE).",
     "no such function: now": "Write datetime('now'), which is in UTC.",
@@ -66,7 +66,7 @@ def _dialect_advice(error: Error, script: str) -> str:
 
 
 def _habit_advice(error: Error) -> str:
-    return _HABITS.get(error.reason.lower(), "") if isinstance(error, DatabaseError) else ""
+    return _ADVICE_BY_ERROR.get(error.reason.lower(), "") if isinstance(error, DatabaseError) else ""
 
 
 def _name_advice(error: Error, session: Session, console: Console) -> str:

@@ -32,17 +32,16 @@ Run = Callable[[Statement, OneRequest], object]
 # Statements in a row that share a head, each without it. An UPDATE or DELETE is a group of its own, with the head "".
 Group = tuple[str, list[str]]
 
-# Numbers of statements.
-_FIRST = 16  # in the first batch of a kind
-_MOST = 2000  # in any batch
-_LEAST = 3  # in a batch that pays
-_WORTH_JOINING = 12  # INSERTs of a kind after which it pays to ask whether they can be joined
+_FIRST_BATCH_STATEMENTS = 16  # in the first batch of a kind
+_MAX_BATCH_STATEMENTS = 2000
+_MIN_BATCH_STATEMENTS = 3  # in a batch that pays
+_MIN_INSERTS_TO_JOIN = 12  # INSERTs of a kind after which it pays to ask whether they can be joined
 
-_SIZE = 1 << 17  # characters in a batch
+_MAX_BATCH_CHARACTERS = 1 << 17
 # A server that works on one request answers nobody else, and does not vote. So a batch should take about this long.
-_QUICK = 0.025  # seconds
-_KINDS = 200  # number of kinds that are remembered
-_LONGEST_CHANGE = 500  # characters of an UPDATE or DELETE
+_TARGET_BATCH_SECONDS = 0.025
+_MAX_REMEMBERED_KINDS = 200
+_MAX_CHANGE_CHARACTERS = 500  # characters of an UPDATE or DELETE
 
 # These patterns only find the key under which a kind is looked up. The tokens decide whether it is one (see _kind_of).
 _up_to_values = re.compile(r"(?is)(?:INSERT|REPLACE)\b.{0,50000}?\bVALUES\b").match
@@ -100,7 +99,7 @@ class Batches:
         elif statement.changes_rows:
             key = _head(statement.sql) or _form(statement.sql)
             if key and key not in self._kinds:
-                if len(self._kinds) == _KINDS:
+                if len(self._kinds) == _MAX_REMEMBERED_KINDS:
                     self._kinds.clear()
                 self._kinds[key] = _kind_of(statement)
         elif not statement.reads:
@@ -117,7 +116,7 @@ class Batches:
         if not self._kinds or self._is_harmless is False:
             return None
         statements, groups, keys = self._collect(items, begin)
-        if len(statements) < _LEAST:
+        if len(statements) < _MIN_BATCH_STATEMENTS:
             return None
         try:
             with session.own_reads():
@@ -136,7 +135,7 @@ class Batches:
         keys: set[str] = set()
         head = ""
         rows: list[str] = []
-        most = _MOST
+        most = _MAX_BATCH_STATEMENTS
         size = 0
         for place in range(begin, len(items)):
             item = items[place]
@@ -151,7 +150,7 @@ class Batches:
                 rows = []
                 groups.append((head, rows))
             size += len(text)
-            if len(statements) >= most or size > _SIZE:
+            if len(statements) >= most or size > _MAX_BATCH_CHARACTERS:
                 break
             statements.append(item)
             rows.append(text[len(head) :])
@@ -185,7 +184,7 @@ class Batches:
     @staticmethod
     def _joins(kind: _Kind, rows: int, session: Session) -> bool:
         kind.seen += rows
-        if kind.can_join is None and kind.target is not None and kind.seen >= _WORTH_JOINING:
+        if kind.can_join is None and kind.target is not None and kind.seen >= _MIN_INSERTS_TO_JOIN:
             kind.can_join = can_join(session, kind.target)
         return bool(kind.can_join)
 
@@ -213,10 +212,10 @@ class Batches:
             kind = self._kinds[key]
             if kind is _ALONE:  # the statement that ended the batch
                 continue
-            if seconds > 2 * _QUICK:
+            if seconds > 2 * _TARGET_BATCH_SECONDS:
                 kind.most = max(min(kind.most, batch.done) // 2, 1)
-            elif seconds < _QUICK:
-                kind.most = max(kind.most, min(2 * batch.done, _MOST))
+            elif seconds < _TARGET_BATCH_SECONDS:
+                kind.most = max(kind.most, min(2 * batch.done, _MAX_BATCH_STATEMENTS))
 
 
 def _head(sql: str) -> str:
@@ -227,7 +226,7 @@ def _head(sql: str) -> str:
 
 def _form(sql: str) -> str:
     """A short UPDATE or DELETE without its values, or ""."""
-    if len(sql) > _LONGEST_CHANGE or sql[:6].upper() not in ("UPDATE", "DELETE"):
+    if len(sql) > _MAX_CHANGE_CHARACTERS or sql[:6].upper() not in ("UPDATE", "DELETE"):
         return ""
     return _replace_values("?", sql)
 
@@ -245,7 +244,7 @@ def _kind_of(statement: Statement) -> _Kind:
     else:
         # A name in single quotes would be missing in the form, which then fits other tables, too.
         is_known = "'" not in statement.sql[: target.end]
-    return _Kind(target, _FIRST) if is_known else _ALONE
+    return _Kind(target, _FIRST_BATCH_STATEMENTS) if is_known else _ALONE
 
 
 def _is_hazard(definition: str) -> bool:

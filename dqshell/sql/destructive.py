@@ -10,7 +10,7 @@ from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
 from ..wording import counted
 
-_COUNTED = 100_000  # rows are counted only up to here, to keep it cheap
+_MAX_COUNTED_ROWS = 100_000  # rows are counted only up to here, to keep it cheap
 
 
 def ask_about(statement: Statement, session: Session, console: Console) -> None:
@@ -55,7 +55,7 @@ def _effect(statement: Statement, target: StatementTarget) -> str:
 
 def _rows_in_words(session: Session, table: StatementTarget) -> str:
     """The number of rows in words; "" if there are none, or there is no such table."""
-    counting = f"SELECT count(*) FROM (SELECT 1 FROM {table.sql} LIMIT {_COUNTED + 1})"
+    counting = f"SELECT count(*) FROM (SELECT 1 FROM {table.sql} LIMIT {_MAX_COUNTED_ROWS + 1})"
     try:
         [[(count,)]] = session.own_queries.run([counting])
     except DatabaseError as error:
@@ -64,6 +64,6 @@ def _rows_in_words(session: Session, table: StatementTarget) -> str:
         return ""
     if not count:
         return ""
-    if count > _COUNTED:
-        return f"more than {_COUNTED:,} rows"
+    if count > _MAX_COUNTED_ROWS:
+        return f"more than {_MAX_COUNTED_ROWS:,} rows"
     return counted(count, "row")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 from ..driver import Result, Session, Value
 from ..errors import Cancelled, Effect, Error, InterfaceError, Interrupted, Outdated, interrupted
 from ..output.console import Console, SeenEnough
-from ..output.recent import KEPT, Recent, RecentStatement
+from ..output.recent import MAX_KEPT_STATEMENTS, Recent, RecentStatement
 from ..output.report import Place
 from ..render.renderer import Page, Renderer
 from ..sqltext.parameters import parameter_names
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from .parameters import Parameters
 
 
-_QUICK = 0.1  # seconds; if an answer takes longer, sending queries in advance gains nothing
+_QUICK_ANSWER_SECONDS = 0.1  # if an answer takes longer, sending queries in advance gains nothing
 
 
 class ApplicationHints(Protocol):
@@ -70,7 +70,7 @@ class Executor:
         self._in_script = in_script
         self._parameters: Parameters | None = None
         self._pipeline = Pipeline()
-        self._was_quick = False  # whether the last answer came within _QUICK
+        self._was_quick = False  # whether the last answer came within _QUICK_ANSWER_SECONDS
         self._watched = ""  # the statement that `.watch` repeats, once its first round was allowed
         self._batches: Batches | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
@@ -189,7 +189,7 @@ class Executor:
         """Show the result, and record in `done` what the statement did."""
         done.answered(result.node)
         done.changed = result.rows_affected
-        self._was_quick = done.seconds < _QUICK
+        self._was_quick = done.seconds < _QUICK_ANSWER_SECONDS
         if result.columns is not None:
             try:
                 done.rows = self._show(statement, result, was_sent_ahead)
@@ -245,7 +245,7 @@ class Executor:
         self._batches.run(batch, run, self.session.transaction)
         self.options.is_behind = True
         # Only the last ones are recorded, because `recent` would forget the others at once.
-        for statement in batch.statements[: batch.done][-KEPT:]:
+        for statement in batch.statements[: batch.done][-MAX_KEPT_STATEMENTS:]:
             self.ran = Statement(statement.text)
             done = RecentStatement(self.ran)
             done.answered(self.session.node)

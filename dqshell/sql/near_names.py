@@ -13,7 +13,7 @@ from .schema import schema_if_readable
 _MISSING = re.compile(
     r"(?:no such (table)|no such column|table .* has no column named):? \"?(?:.*\.)?([^\"]+?)(?:\" - .*)?"
 )
-_MOST_TABLES = 10  # of one statement, whose columns are looked at
+_MAX_SEARCHED_TABLES = 10  # of one statement, whose columns are looked at
 
 
 def meant(message: str, sql: str, session: Session) -> str:
@@ -37,6 +37,6 @@ def _table_names(session: Session) -> list[str]:
 def _column_names(session: Session, sql: str) -> list[str]:
     """The columns of the tables that the statement may name."""
     words = set(map(folded_name, tokens(sql)))
-    tables = [name for name in _table_names(session) if fold(name) in words][:_MOST_TABLES]
+    tables = [name for name in _table_names(session) if fold(name) in words][:_MAX_SEARCHED_TABLES]
     schema = schema_if_readable(session)
     return [column.name for table in tables for column in schema.columns(table)]

@@ -16,7 +16,7 @@ from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
 
 Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
 
-_MOST = 16 << 20  # characters of SQL that are kept for a second attempt
+_MAX_KEPT_CHARACTERS = 16 << 20  # characters of SQL that are kept for a second attempt
 # Settings of the connection that change what a statement does, and take effect inside a transaction.
 _PRAGMAS_WITH_RULES = frozenset(
     "case_sensitive_like ignore_check_constraints legacy_alter_table query_only recursive_triggers "
@@ -104,7 +104,7 @@ class OneTransaction:
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
         # A new connection gets the settings of the old one at once, so they would also apply to earlier statements.
         changes_rules = self._begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES
-        if statement.yields_rows or changes_rules or self._size > _MOST:
+        if statement.yields_rows or changes_rules or self._size > _MAX_KEPT_CHARACTERS:
             self._kept = None
         if self._kept is not None:
             self._kept.append((statement, params, place))

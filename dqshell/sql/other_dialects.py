@@ -48,7 +48,7 @@ _SIGNS = {
 }
 
 
-_LONGEST = 1 << 16  # characters of comments at the beginning
+_MAX_LEADING_COMMENT_CHARACTERS = 1 << 16
 
 
 class Origin:
@@ -100,7 +100,7 @@ class Origin:
         end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
         self._application = self._application or _application_with_signs(_HEADERS, text[:end])
         self._size += end
-        self._has_begun = end < len(text) or self._size > _LONGEST
+        self._has_begun = end < len(text) or self._size > _MAX_LEADING_COMMENT_CHARACTERS
         return text[end:]
 
 

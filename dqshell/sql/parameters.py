@@ -27,7 +27,7 @@ _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
 _TEXT = re.compile(CLOSED_STRING)
 _SIGNS = ":@$?"
-_SHOWN = 3  # names in a message
+_MAX_SHOWN_NAMES = 3
 _AS_TEXT = "If the value is meant as a text, write it as \"'TEXT'\"."
 
 
@@ -76,7 +76,10 @@ class Parameters:
                 raise error.amended(context=f"{name} was not set", statement=None, advice=_AS_TEXT) from None
             return text
         if missing:
-            message = f"{name} was not set: {listed(missing, _SHOWN)} {plural(len(missing), 'has', 'have')} no value"
+            message = (
+                f"{name} was not set: {listed(missing, _MAX_SHOWN_NAMES)} "
+                f"{plural(len(missing), 'has', 'have')} no value"
+            )
             raise NoValue(message, advice=_AS_TEXT)
         self._used.update(map(self._key_of, names))
         return rows[0][0] if rows else None
@@ -118,9 +121,9 @@ class Parameters:
             self.of(sql)
 
     def _no_value(self, missing: Sequence[str], sql: str) -> NoValue:
-        message = f"{listed(missing, _SHOWN)} {plural(len(missing), 'has', 'have')} no value"
+        message = f"{listed(missing, _MAX_SHOWN_NAMES)} {plural(len(missing), 'has', 'have')} no value"
         if unused := sorted(self._values.keys() - self._used, key=_with_sign):
-            message += f", and {listed(unused, _SHOWN)} {plural(len(unused), 'is', 'are')} not used"
+            message += f", and {listed(unused, _MAX_SHOWN_NAMES)} {plural(len(unused), 'is', 'are')} not used"
         # Without its sign, a name fits all signs; a shell would replace "$name". But a bare number stands for "?1".
         first = missing[0]
         if first[0] == "?" or not first[1:].isdecimal():

@@ -9,7 +9,7 @@ from operator import itemgetter
 
 from ..driver import Session
 from ..errors import Error
-from ..output.recent import KEPT, Recent, RecentStatement
+from ..output.recent import MAX_KEPT_STATEMENTS, Recent, RecentStatement
 from ..render.renderer import Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement
@@ -17,12 +17,12 @@ from ..system import clock
 from .script import DotCommand, Item
 
 # Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
-_MOST_QUERIES = 400
-_MOST_CHARACTERS = 1 << 14
+_MAX_QUERIES_AHEAD = 400
+_MAX_CHARACTERS_AHEAD = 1 << 14
 # While more than so many answers are to come, let them gather. Waking up for each costs more than showing it.
-_MANY = 30
-_PAUSE_PER_QUERY = 0.00003  # seconds; so short that the node should still have queries left after a pause
-_WORTHWHILE = 0.1  # the share of the outstanding answers that must come at once to justify another pause
+_MANY_ANSWERS = 30
+_PAUSE_SECONDS_PER_QUERY = 0.00003  # so short that the node should still have queries left after a pause
+_MIN_SHARE_FOR_PAUSE = 0.1  # the share of the outstanding answers that must come at once to justify another pause
 
 
 class Pipeline:
@@ -50,9 +50,9 @@ class Pipeline:
             return ()
         self._has_paused = False
         size = 0
-        for item in behind[:_MOST_QUERIES]:
+        for item in behind[:_MAX_QUERIES_AHEAD]:
             size += len(item.text)
-            if isinstance(item, DotCommand) or size > _MOST_CHARACTERS or "\0" in item.text:
+            if isinstance(item, DotCommand) or size > _MAX_CHARACTERS_AHEAD or "\0" in item.text:
                 break
             try:
                 following = Statement(item.text)
@@ -84,7 +84,7 @@ class Pipeline:
                 renderer.finish()
         for _, page in results:
             statement = self._sent.popleft()[1]
-            if len(self._sent) < KEPT:  # the later ones would push it out of `.last` at once
+            if len(self._sent) < MAX_KEPT_STATEMENTS:  # the later ones would push it out of `.last` at once
                 done = RecentStatement(statement)
                 done.node = session.node
                 done.rows = len(page)
@@ -98,9 +98,9 @@ class Pipeline:
         Large results are read one at a time, and so are most answers through TLS. Pauses would only delay those.
         """
         waiting = len(self._sent)
-        if waiting > _MANY and (not self._has_paused or shown >= waiting * _WORTHWHILE):
+        if waiting > _MANY_ANSWERS and (not self._has_paused or shown >= waiting * _MIN_SHARE_FOR_PAUSE):
             self._has_paused = True
-            clock.sleep_uninterrupted(waiting * _PAUSE_PER_QUERY)
+            clock.sleep_uninterrupted(waiting * _PAUSE_SECONDS_PER_QUERY)
 
 
 def _is_plain_query(statement: Statement) -> bool:

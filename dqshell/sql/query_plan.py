@@ -10,7 +10,7 @@ from ..sqltext.quoting import quoted
 from ..sqltext.schema import MAIN_AND_TEMP, SchemaReader
 from .reading import ask
 
-_LARGE = 100_000  # rows; while an old server scans them, it answers nobody, and may lose the leadership
+_LARGE_TABLE_ROWS = 100_000  # while an old server scans them, it answers nobody, and may lose the leadership
 
 
 def tree(rows: Sequence[Sequence[Value]]) -> Iterator[str]:
@@ -38,7 +38,7 @@ def explained(session: Session, sql: str, params: Sequence[Value]) -> Iterator[s
     for line in tree(rows):
         scan = re.match(r"\W*SCAN (?:TABLE )?(\S+)$", line)  # the line is longer if the scan uses an index
         if scan and _is_large_table(session, scan[1]):
-            yield f"{line}  <-- the table {scan[1]} has at least {_LARGE:,} rows"
+            yield f"{line}  <-- the table {scan[1]} has at least {_LARGE_TABLE_ROWS:,} rows"
         else:
             yield line
 
@@ -48,4 +48,4 @@ def _is_large_table(session: Session, name: str) -> bool:
     table = SchemaReader(lambda sql, params: ask(session, sql, params) or [], MAIN_AND_TEMP).find(name, "table", "view")
     if table is None or not table.is_stored_table:
         return False
-    return bool(ask(session, f"SELECT 1 FROM {quoted(name)} LIMIT 1 OFFSET {_LARGE - 1}"))
+    return bool(ask(session, f"SELECT 1 FROM {quoted(name)} LIMIT 1 OFFSET {_LARGE_TABLE_ROWS - 1}"))

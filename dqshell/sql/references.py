@@ -14,9 +14,9 @@ from ..sqltext.quoting import fold, quoted, text_literal
 from ..sqltext.schema import ForeignKey, Table
 from .schema import schema_of
 
-_AT_ONCE = 400  # rows whose references are looked for in one query
-_MOST_SCANS = 16  # of a table; they take about as long as to fetch all its references
-_SURVIVES = ("SET NULL", "SET DEFAULT")
+_ROWS_PER_QUERY = 400  # rows whose references are looked for in one query
+_MAX_SCANS = 16  # of a table; they take about as long as to fetch all its references
+_ACTIONS_THAT_KEEP_THE_ROW = ("SET NULL", "SET DEFAULT")
 _SCAN = r"SCAN (?:TABLE .* AS )?(?:child|parent)\b"  # in a query plan
 
 Identity = str
@@ -86,7 +86,7 @@ class _Search:
     def _finder(self, key: ForeignKey) -> _ChildFinder:
         if key not in self._finders:
             collations = [self._collations.get((key.parent, fold(to)), "BINARY") for to in key.parent_columns]
-            is_followed = bool(self._keys_to[key.table]) and key.on_delete not in _SURVIVES
+            is_followed = bool(self._keys_to[key.table]) and key.on_delete not in _ACTIONS_THAT_KEEP_THE_ROW
             parent, child = self._tables[fold(key.parent)], self._tables[fold(key.table)]
             self._finders[key] = _ChildFinder(self._session, key, parent, child, collations, is_followed)
         return self._finders[key]
@@ -119,10 +119,10 @@ class _ChildFinder:
         """How many rows refer to these, and which, if they are to be followed."""
         count = 0
         children: list[Identity] = []
-        for begin in range(0, len(parents), _AT_ONCE):
-            chunk = parents[begin : begin + _AT_ONCE]
+        for begin in range(0, len(parents), _ROWS_PER_QUERY):
+            chunk = parents[begin : begin + _ROWS_PER_QUERY]
             self._queries += 1
-            if self._queries == _MOST_SCANS and self._would_scan(chunk):
+            if self._queries == _MAX_SCANS and self._would_scan(chunk):
                 self._fetched = self._fetch_all()
             if self._fetched is not None:
                 children += [child for parent in chunk for child in self._fetched.get(parent, ())]

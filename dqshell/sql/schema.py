@@ -14,8 +14,8 @@ from ..sqltext.tokens import Token, read_tokens, spans
 from .reading import ask
 from .script import is_complete
 
-_WIDTH = 80  # characters, regardless of the terminal
-_LONG = 79  # characters from which a CREATE statement gets a line for each column
+_LINE_CHARACTERS = 80  # characters, regardless of the terminal
+_LONG_CREATE_CHARACTERS = 79  # characters from which a CREATE statement gets a line for each column
 _NEXT_LINE = "\n  "
 _IS_NOT_INTERNAL = "name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
 
@@ -49,7 +49,7 @@ def _in_columns(session: Session, sql: str, pattern: str) -> Iterator[str]:
 
 def in_columns(names: Sequence[str]) -> Iterator[str]:
     width = max(map(len, names), default=0)
-    columns = max(_WIDTH // (width + 2), 1)
+    columns = max(_LINE_CHARACTERS // (width + 2), 1)
     lines = ceil(len(names) / columns)
     for line in range(lines):
         # The names run down the columns, so a line has every n-th of them.
@@ -90,7 +90,7 @@ def indented(sql: str) -> str:
         return sql
     words = read_tokens(sql.removesuffix(";"))
     short = _lay_out(words, breaks_lines=False)
-    if len(short) < _LONG:
+    if len(short) < _LONG_CREATE_CHARACTERS:
         return f"{short};"
     return f"{_lay_out(words, breaks_lines=True)};"
 

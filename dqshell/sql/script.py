@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 Item: TypeAlias = "SplitStatement | DotCommand"
 
-MAX_STATEMENT = 128 << 20  # bytes; servers have handled half of it, slowly
+MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly
 
 # The last line of a dump that sqlite3 or dqshell could not complete, and the statement that we make of it.
 _ENDS_OF_FAILED_DUMPS = ("ROLLBACK; -- due to errors", "ROLLBACK; -- the dump is incomplete")
@@ -116,8 +116,8 @@ class Script:
             line = self._splitter.line
             command = text[place:end]
             # A piece of a long line may lack a character of up to 4 bytes.
-            if end == len(text) and len(command.encode()) > script_file.PIECE - 4:
-                raise UnreadableScript(f"a dot-command of more than {script_file.PIECE >> 20} MiB", line)
+            if end == len(text) and len(command.encode()) > script_file.PIECE_BYTES - 4:
+                raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
             if command[0] != "#":  # a comment, as in sqlite3
                 yield DotCommand(command, line)
@@ -139,9 +139,9 @@ class Script:
         else:
             self._pending = 0
         yield from statements
-        if self._pending > MAX_STATEMENT:
+        if self._pending > MAX_STATEMENT_BYTES:
             raise UnreadableScript(
-                f"a statement of more than {MAX_STATEMENT >> 20} MiB is not sent",
+                f"a statement of more than {MAX_STATEMENT_BYTES >> 20} MiB is not sent",
                 self._splitter.begun,
                 advice="If it should be shorter, look for a missing quote or semicolon in it.",
             )

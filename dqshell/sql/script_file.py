@@ -17,9 +17,9 @@ from ..errors import InterfaceError, reason_of
 from ..sqltext.patterns import BLOCK_COMMENT, OPEN_RUN
 from ..system.environment import Reader
 
-PIECE = 1 << 20  # bytes of a line that are processed together
-_READ = 1 << 16  # bytes that are read at once
-_LARGEST_OF_MACS = 1 << 27  # bytes
+PIECE_BYTES = 1 << 20  # bytes of a line that are processed together
+_READ_BYTES = 1 << 16
+_MAX_CR_ONLY_FILE_BYTES = 1 << 27
 
 _BYTE_ORDER_MARKS = (  # longer ones first, because one begins like another
     (BOM_UTF32_LE, "utf-32"),
@@ -68,7 +68,7 @@ def pieces(file: BinaryIO | Iterable[bytes]) -> Iterator[bytes]:
         return
     parts: list[bytes] = []  # of an incomplete line
     size = 0
-    for data in in_utf8(partial(read, _READ)):
+    for data in in_utf8(partial(read, _READ_BYTES)):
         lines, newline, data = data.rpartition(b"\n")
         if newline:
             yield b"".join([*parts, lines, newline])
@@ -76,7 +76,7 @@ def pieces(file: BinaryIO | Iterable[bytes]) -> Iterator[bytes]:
             size = 0
         parts.append(data)
         size += len(data)
-        if size >= PIECE:
+        if size >= PIECE_BYTES:
             piece = b"".join(parts)
             last = re.search(rb"[\xc0-\xff][\x80-\xbf]*\Z", piece[-4:])  # a character that may be incomplete
             parts = [last[0] if last else b""]
@@ -136,13 +136,13 @@ def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
     """Replace the line ends of old Macs, if the first line end outside of strings is a carriage return alone."""
     held: list[bytes] = []
     size = 0
-    most = PIECE  # until there is a carriage return
+    most = PIECE_BYTES  # until there is a carriage return
     is_of_mac = False
     for piece in data:
         held.append(piece)
         size += len(piece)
         if b"\r" in piece:
-            most = _LARGEST_OF_MACS
+            most = _MAX_CR_ONLY_FILE_BYTES
         if not is_of_mac and (b"\n" in piece or size > most):
             first = b"".join(held).partition(b"\n")[0].rstrip(b"\r")
             is_of_mac = b"\r" in first and b"\n" in re.sub(_RETURN, _with_newline, first)

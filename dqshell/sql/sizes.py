@@ -11,8 +11,8 @@ from ..sqltext.quoting import text_literal
 
 Ask = Callable[[str], list[Any]]  # returns the rows of a query
 
-_AT_ONCE = 20  # objects in a query; old servers answer nobody else until it is done
-_PAGE_HEADER = 8  # bytes
+_OBJECTS_PER_QUERY = 20  # objects in a query; old servers answer nobody else until it is done
+_PAGE_HEADER_BYTES = 8
 
 _OBJECTS = """SELECT 'sqlite_schema', 'table', 'sqlite_schema', 0
     UNION ALL SELECT name, type, tbl_name, EXISTS (SELECT 1 FROM pragma_index_info(o.name, 'main'))
@@ -58,13 +58,13 @@ def measure(ask: Ask) -> Sizes:
     objects = ask(_OBJECTS)
     queries = [_PAGES.format(_dbstat_names(name)) for name, *_ in objects]
     measured = []
-    for begin in range(0, len(queries), _AT_ONCE):
-        measured += ask(" UNION ALL ".join(queries[begin : begin + _AT_ONCE]))
+    for begin in range(0, len(queries), _OBJECTS_PER_QUERY):
+        measured += ask(" UNION ALL ".join(queries[begin : begin + _OBJECTS_PER_QUERY]))
     parts = []
     gain = free
     for (name, kind, table, is_index), figures in zip(objects, measured, strict=True):
         used, leaves, inner, cells, in_leaves, unused = map(int, figures)
-        room = page_size - _PAGE_HEADER
+        room = page_size - _PAGE_HEADER_BYTES
         needed = _leaves_needed(in_leaves, room * leaves - unused, room)
         saved = max(leaves - needed, 0)
         gain += saved + inner * saved // max(leaves, 1)  # the inner pages shrink in proportion

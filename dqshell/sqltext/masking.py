@@ -21,7 +21,7 @@ _REST = "<rest>"
 # The name of the result in our queries that evaluate a user's value. Any word of such a query may be a part of it.
 VALUE_COLUMN = "dqshell_value"
 
-_MOST_TOKENS = 20_000  # each costs time and memory, while a transaction may hold the write lock
+_MAX_TOKENS = 20_000  # each costs time and memory, while a transaction may hold the write lock
 
 # SQLite takes "word" for a text if there is no such column. After these words, it can only be a name.
 _BEFORE_A_NAME = frozenset(". AS COLUMN EXISTS FROM INDEX INTO JOIN REFERENCES TABLE TRIGGER UPDATE VIEW".split())
@@ -34,7 +34,7 @@ def masked_sql(sql: str) -> str:
     if VALUE_COLUMN in sql:  # not as a token, because the value may open a quote or a comment
         return "SELECT <value>"
     remaining = spans(sql)
-    found = list(islice(remaining, _MOST_TOKENS))
+    found = list(islice(remaining, _MAX_TOKENS))
     has_open_quote = any(_is_open(run[0]) for run in re.finditer(NO_CODE, sql) if run.end() == len(sql))
     following = next(remaining, None)
     if following is None:
@@ -164,15 +164,17 @@ rows yielded*
 JSON path error near *
 bad JSON path: *
 fts5: *""".splitlines()
-_NAMES_ONLY = (1299, 1555, 2067)  # the texts for NOT NULL, PRIMARY KEY and UNIQUE name the columns
-_RAISED = 1811  # by a trigger, whose text may look like any other
+_CODES_WITH_NAMES_ONLY = (1299, 1555, 2067)  # the texts for NOT NULL, PRIMARY KEY and UNIQUE name the columns
+_SQLITE_CONSTRAINT_TRIGGER = 1811  # by a trigger, whose text may look like any other
 
 
 def masked_failure(code: int, text: str) -> str:
     """The text of a server's failure, without the parts that may be values."""
-    if code in _NAMES_ONLY and text.startswith(("NOT NULL constraint failed: ", "UNIQUE constraint failed: ")):
+    if code in _CODES_WITH_NAMES_ONLY and text.startswith(
+        ("NOT NULL constraint failed: ", "UNIQUE constraint failed: ")
+    ):
         return text
-    if code != _RAISED:
+    if code != _SQLITE_CONSTRAINT_TRIGGER:
         for known in _KNOWN_FAILURES:
             if fnmatchcase(text, known):
                 return known.replace("*", TEXT)

@@ -9,8 +9,8 @@ from functools import lru_cache
 from .patterns import NO_CODE
 
 _MARKS = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
-_MOST = 32766  # SQLite's limit, which Debian raises to 250,000
-_CACHED = 1 << 12  # characters of SQL; longer texts are rarely run twice
+_MAX_PARAMETER_NUMBER = 32766  # SQLite's limit, which Debian raises to 250,000
+_MAX_CACHED_CHARACTERS = 1 << 12  # characters of SQL; longer texts are rarely run twice
 _NAME = r"[^\x00-\#%-/:-@\[-^`{-\x7f]"  # a character of a name, as in tokens.py
 # A parameter, or anything that could contain one. As in Tcl, a name may contain :: and end with (...) (src/tokenize.c).
 # The last two are errors that the server reports. They are skipped as a whole: scanning them again takes too long.
@@ -28,7 +28,7 @@ def parameter_names(sql: str) -> Sequence[str]:
     """
     if not ("?" in sql or ":" in sql or "@" in sql or "$" in sql or "#" in sql):
         return ()
-    return _cached_names(sql) if len(sql) < _CACHED else _names(sql)
+    return _cached_names(sql) if len(sql) < _MAX_CACHED_CHARACTERS else _names(sql)
 
 
 def numbered_names(sql: str) -> list[str]:
@@ -60,7 +60,7 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
         else:
             digits = name[1:].lstrip("0")
             number = int(digits[:6] or 0)  # six digits are too many already, and `int` refuses thousands
-            if not 0 < number <= _MOST:
+            if not 0 < number <= _MAX_PARAMETER_NUMBER:
                 continue  # an error that the server reports
         highest = max(highest, number)
         yield match, number

@@ -22,7 +22,7 @@ _FIRST_WORD = re.compile(r"[ \t\n\f\r]*([A-Za-z]+)(?=[ \t\n\f\r(]|\Z)").match
 BEGIN, COMMIT, ROLLBACK = "BEGIN", "COMMIT", "ROLLBACK"
 SAVEPOINT, RELEASE, ROLLBACK_TO = "SAVEPOINT", "RELEASE", "ROLLBACK TO"
 _CONTROLS = {BEGIN: BEGIN, COMMIT: COMMIT, "END": COMMIT, ROLLBACK: ROLLBACK, SAVEPOINT: SAVEPOINT, RELEASE: RELEASE}
-_KEPT = 4096  # characters; longer texts are rarely run twice
+_MAX_CACHED_CHARACTERS = 4096  # longer texts are rarely run twice
 _READS = frozenset(("SELECT", "VALUES"))
 
 
@@ -157,7 +157,7 @@ _recent_statement = lru_cache(maxsize=128)(Statement)
 
 def parsed(sql: str) -> Statement:
     """The statement for this text, which may be shared. One with parameters is likely to come again, and is kept."""
-    if len(sql) < _KEPT and ("?" in sql or ":" in sql):
+    if len(sql) < _MAX_CACHED_CHARACTERS and ("?" in sql or ":" in sql):
         return _recent_statement(sql)
     return Statement(sql)
 

@@ -16,7 +16,7 @@ from contextlib import closing
 from .tokens import has_open_comment, spans
 
 _COMPLAINT = r'(?s)near "(.+)": syntax error|unrecognized token: "(.+)"|incomplete input'
-_LONGEST = 500_000  # characters; the search in a longer statement would delay the message
+_MAX_SEARCHED_CHARACTERS = 500_000  # the search in a longer statement would delay the message
 
 # No statement can contain this character. With it at the end, SQLite parses a text, but never gets to run it.
 _STOP = "\x01"
@@ -33,7 +33,7 @@ def error_offset(sql: str, reason: str) -> int | None:
     """The place in the statement that a server's complaint is about; None unless that is certain."""
     complaint = re.fullmatch(_COMPLAINT, reason)
     # A comment that is still open would swallow _STOP.
-    if complaint is None or len(sql) > _LONGEST or has_open_comment(sql):
+    if complaint is None or len(sql) > _MAX_SEARCHED_CHARACTERS or has_open_comment(sql):
         return None
     token = complaint[1] or complaint[2]
     ours = _complaint_about(sql)

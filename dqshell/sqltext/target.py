@@ -13,7 +13,7 @@ CHANGING_VERBS = frozenset(("INSERT", "REPLACE", "UPDATE", "DELETE"))
 DEFINING_VERBS = frozenset(("CREATE", "ALTER", "DROP"))
 
 _KINDS = ("TABLE", "INDEX", "VIEW", "TRIGGER")
-_LONGEST_HEAD = 12  # tokens from the verb to the end of the name, as in CREATE UNIQUE INDEX IF NOT EXISTS main . i
+_MAX_HEAD_TOKENS = 12  # tokens from the verb to the end of the name, as in CREATE UNIQUE INDEX IF NOT EXISTS main . i
 # All of these are reserved words, so none can be a name.
 _ENDS_FROM = frozenset("WHERE GROUP HAVING ORDER LIMIT UNION EXCEPT INTERSECT SELECT VALUES SET RETURNING".split())
 
@@ -89,7 +89,7 @@ class _Head:
     """The first tokens after the verb of the main statement, which are consumed from the left."""
 
     def __init__(self, sql: str, verb: str) -> None:
-        self._tokens = list(islice(_after_verb(sql, verb), _LONGEST_HEAD))
+        self._tokens = list(islice(_after_verb(sql, verb), _MAX_HEAD_TOKENS))
 
     def accept(self, *words: str) -> bool:
         """Consume these words if they come next."""

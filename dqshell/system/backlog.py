@@ -7,7 +7,7 @@ import errno
 import os
 import weakref
 
-LIMIT = 1 << 30
+MAX_FILE_BYTES = 1 << 30
 """The greatest size of the file in bytes."""
 
 
@@ -24,8 +24,8 @@ class Backlog:
 
     def append(self, data: bytes | memoryview) -> None:
         """Add all of these bytes, or none. Raises OSError if the file has reached its limit, or the disk is full."""
-        if self._end + len(data) > LIMIT:
-            raise OSError(errno.EFBIG, f"its limit of {LIMIT:,} bytes is reached")
+        if self._end + len(data) > MAX_FILE_BYTES:
+            raise OSError(errno.EFBIG, f"its limit of {MAX_FILE_BYTES:,} bytes is reached")
         if self._close is None:
             self._open()
         written = 0

@@ -15,7 +15,7 @@ ENDINGS = ("gz", "bz2", "xz", "zip")
 STREAMS = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
 ZIP = b"PK\x03\x04"
 
-_BUFFER_SIZE = 1 << 16
+_BUFFER_BYTES = 1 << 16
 
 
 def ending_of(path: str) -> str:
@@ -63,7 +63,7 @@ def new_zip_member(file: IO[bytes], name: str, others: Mapping[str, str]) -> IO[
             with archive:
                 super().close()
 
-    return ZipMember(opened, _BUFFER_SIZE)
+    return ZipMember(opened, _BUFFER_BYTES)
 
 
 def is_compressed(head: bytes) -> bool:

@@ -21,7 +21,7 @@ from .shell_command import exact_command
 if TYPE_CHECKING:  # only a run under sudo needs it
     from .user_files import UserFile
 
-_USUAL = {"XDG_STATE_HOME": ".local/state", "XDG_DATA_HOME": ".local/share"}
+_XDG_DEFAULTS = {"XDG_STATE_HOME": ".local/state", "XDG_DATA_HOME": ".local/share"}
 
 
 def state() -> str:
@@ -124,7 +124,7 @@ def make_folder(path: str | os.PathLike[str]) -> None:
 def how_to_mend(error: OSError) -> str | None:
     """Advice for a file in one of our directories to which access was denied; None for any other error."""
     path = str(error.filename)
-    for variable in _USUAL:
+    for variable in _XDG_DEFAULTS:
         directory = _own_directory(variable)
         if isinstance(error, PermissionError) and (directory in _steps(path) or path in _steps(directory)):
             return _mending(path, directory) or f"Set {variable} to a folder of your own."
@@ -196,7 +196,7 @@ def _expand_home(path: str) -> str:
 def _own_directory(variable: str) -> str:
     directory = _named_directory(variable)
     if is_of_caller(directory):
-        return os.path.join(_home_of_root(), _USUAL[variable], "dqshell")
+        return os.path.join(_home_of_root(), _XDG_DEFAULTS[variable], "dqshell")
     return directory
 
 
@@ -213,7 +213,7 @@ def _named_directory(variable: str) -> str:
     """Our directory according to the environment."""
     base = os.environ.get(variable, "")
     if not os.path.isabs(base):  # the specification says to ignore a relative path
-        base = _expand_home(f"~/{_USUAL[variable]}")
+        base = _expand_home(f"~/{_XDG_DEFAULTS[variable]}")
     return os.path.join(base, "dqshell")
 
 
@@ -224,7 +224,7 @@ def _of_caller(path: str | os.PathLike[str]) -> UserFile | None:
         return None
     from .user_files import UserFile
 
-    for variable in _USUAL:
+    for variable in _XDG_DEFAULTS:
         own, named = _own_directory(variable), _named_directory(variable)
         if own != named and own in _steps(os.fspath(path)):
             return UserFile(os.path.join(named, os.path.relpath(path, own)), caller)

@@ -16,8 +16,8 @@ from .backlog import Backlog
 from .interrupts import wait
 from .keyboard import Keyboard
 
-_AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
-_BUFFER = 1 << 16  # bytes; the usual size of a pipe
+_PIPE_BUF_BYTES = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
+_BUFFER_BYTES = 1 << 16  # the usual size of a pipe
 
 
 class OutputFailed(OSError):
@@ -144,7 +144,7 @@ class Writer(FileIO):
     def flush(self) -> None:
         """Pass on what is in the temporary file: all of it, or if pressed what the reader takes. Raises Cancelled."""
         while self._backlog and self._room.poll(0):
-            self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER)))
+            self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER_BYTES)))
         if self._backlog and not self._is_pressed():
             self._catch_up()
 
@@ -159,14 +159,14 @@ class Writer(FileIO):
     def _catch_up(self) -> None:
         """Wait until the reader has taken the whole backlog."""
         while self._backlog:
-            self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER)))
+            self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER_BYTES)))
 
     def _write_some(self, data: Any) -> int:
         """Wait for room, and write no more than fits without blocking. Returns how many bytes that was."""
         while True:
             if not self._room.poll(0):
                 wait(self.fileno(), POLLOUT)
-            size = _AT_ONCE
+            size = _PIPE_BUF_BYTES
             if self._is_pipe and len(data) > size:
                 size = _room_in_pipe(self.fileno())  # fewer writes wake the reader less often
             written = super().write(memoryview(data)[:size])
@@ -181,7 +181,7 @@ def _room_in_pipe(descriptor: int) -> int:
 
     unread = fcntl.ioctl(descriptor, termios.FIONREAD, bytes(4))
     if any(unread):
-        return _AT_ONCE
+        return _PIPE_BUF_BYTES
     return fcntl.fcntl(descriptor, fcntl.F_GETPIPE_SZ)
 
 
@@ -225,7 +225,7 @@ class _Output(TextIOWrapper):
     def __init__(self, descriptor: int, is_pressed: Callable[[], bool] = bool) -> None:
         target = _descriptor_or_null(descriptor)
         self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
-        super().__init__(BufferedWriter(self._raw, _BUFFER), "utf-8", "surrogateescape", "\n")
+        super().__init__(BufferedWriter(self._raw, _BUFFER_BYTES), "utf-8", "surrogateescape", "\n")
         self._is_stdout = descriptor == 1
 
     def write(self, text: str, /) -> int:

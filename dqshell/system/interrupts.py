@@ -9,7 +9,7 @@ The effect of an interrupt depends on what the program is doing:
 
     before a statement is sent         Interrupted; not applied
     a statement that commits nothing   Interrupted; not applied. The connection is closed, and an open transaction lost
-    a statement that commits           `wait` gives the answer MOMENT more. If it comes: applied, and
+    a statement that commits           `wait` gives the answer COMMIT_GRACE_SECONDS more. If it comes: applied, and
                                        the next statement is Interrupted. If not: Abandoned; the outcome is unknown
     a result is being shown            Interrupted; the result is incomplete
     its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
@@ -20,7 +20,7 @@ The effect of an interrupt depends on what the program is doing:
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line
     the program starts                 it ends with exit code 130
-    the program neither waits          a second Ctrl-C, at least LATE after the first, ends the
+    the program neither waits          a second Ctrl-C, at least FORCED_EXIT_SECONDS after the first, ends the
       nor checks for one               program and reports what became of the running statement
 
 Programs that use `dqshell.driver` have their own signal handlers. Python's raises KeyboardInterrupt. `Session.run` and
@@ -45,11 +45,11 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 
-MOMENT = 0.5  # seconds for the answer to a statement that commits
-LATE = 2.0  # seconds after which a second Ctrl-C ends the program
-ONCE = 0.05  # seconds; a second signal within this time was forwarded by another program, and counts as the same
+COMMIT_GRACE_SECONDS = 0.5  # seconds for the answer to a statement that commits
+FORCED_EXIT_SECONDS = 2.0  # seconds after which a second Ctrl-C ends the program
+SAME_SIGNAL_SECONDS = 0.05  # a second signal within this time was forwarded by another program, and counts as the same
 
-_LONGEST = 0.5  # seconds between two checks, in case another library replaced the descriptor that signals wake
+_MAX_POLL_SECONDS = 0.5  # seconds between two checks, in case another library replaced the descriptor that signals wake
 
 
 class _Signals:
@@ -83,7 +83,7 @@ def listen(end: Callable[[], int] | None = None) -> None:
 def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
     """Handle SIGINT: note it."""
     now = monotonic()
-    if now - _signals.pressed < ONCE:
+    if now - _signals.pressed < SAME_SIGNAL_SECONDS:
         return
     _signals.pressed = now
     if _signals.noted:  # the first one is still not handled, so the main thread may be stuck
@@ -125,7 +125,7 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
     poll = _poll_for(file, events, handles_signals)
     end = None if seconds is None else monotonic() + seconds
     while True:
-        left = _LONGEST if end is None else min(end - monotonic(), _LONGEST)
+        left = _MAX_POLL_SECONDS if end is None else min(end - monotonic(), _MAX_POLL_SECONDS)
         if handles_signals and _signals.noted:
             grace = _signals.noted + moment - monotonic()
             if grace <= 0:
@@ -168,7 +168,7 @@ def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
 
 
 def _end_if_ignored(noted: float) -> None:
-    """End the program if the interrupt that was noted at this time is still not handled after LATE."""
-    sleep(max(noted + LATE - monotonic(), 0.0))
+    """End the program if the interrupt that was noted at this time is still not handled after FORCED_EXIT_SECONDS."""
+    sleep(max(noted + FORCED_EXIT_SECONDS - monotonic(), 0.0))
     if _signals.noted == noted:
         os._exit(_signals.end())

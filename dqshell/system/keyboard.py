@@ -18,7 +18,7 @@ from .interrupts import wait
 
 CTRL_C, CTRL_D = b"\x03", b"\x04"
 END_OF_INPUT = CTRL_D.decode()
-LONGEST_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest of a longer one (see termios(3))
+MAX_LINE_BYTES = 4095  # a terminal that edits lines itself drops the rest of a longer one (see termios(3))
 
 # A long paste arrives in pieces. These are the pauses after which it counts as complete.
 _USUAL_PAUSE_SECONDS = 0.02
@@ -217,13 +217,13 @@ class Keyboard:
 
     def _check_length(self, data: bytes | bytearray) -> None:
         """Only the first line can be cut: behind a whole one, the terminal makes the sender wait instead."""
-        if len(data.partition(b"\n")[0]) >= LONGEST_LINE_BYTES:
+        if len(data.partition(b"\n")[0]) >= MAX_LINE_BYTES:
             self.has_cut_line = True
 
 
 def _is_between_statements(text: bytearray) -> bool:
     """Whether this ends with a whole line that seems to be a command, or the end of a statement."""
-    lines = text[-LONGEST_LINE_BYTES:].strip().splitlines()
+    lines = text[-MAX_LINE_BYTES:].strip().splitlines()
     is_whole = text.endswith((b"\r", b"\n")) and bool(lines)
     return is_whole and (lines[-1].endswith(b";") or lines[-1].startswith((b".", b"\\")))
 

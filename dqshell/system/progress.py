@@ -7,9 +7,9 @@ from . import clock
 # Called repeatedly with a description of the progress. The next output replaces it.
 ReportProgress = Callable[[str], object]
 
-PREPARING = 120.0  # seconds for a node to send the first byte, because it copies the whole database first
+FIRST_BYTE_WAIT_SECONDS = 120.0  # seconds for a node to send the first byte, because it copies the whole database first
 
-_INTERVAL = 0.2  # seconds between two reports
+_REPORT_INTERVAL_SECONDS = 0.2
 
 
 def ignore(_text: str) -> None:
@@ -29,5 +29,5 @@ class Throttle:
         self.elapsed = clock.monotonic() - self._begun
         if self.elapsed < self._due:
             return False
-        self._due = self.elapsed + _INTERVAL
+        self._due = self.elapsed + _REPORT_INTERVAL_SECONDS
         return True

@@ -17,7 +17,7 @@ from typing import BinaryIO
 from .atomic_file import lock, scratch_directory, scratch_space, try_to_lock
 
 _PREFIX = "dqshell-scratch-"
-_MOST_SPARE_BYTES = 1 << 24
+_MAX_SPARE_BYTES = 1 << 24
 
 
 @contextmanager
@@ -90,7 +90,7 @@ def write_leaving_room(file: BinaryIO, piece: bytes) -> None:
     """
     disk = os.fstatvfs(file.fileno())
     free = disk.f_frsize * (disk.f_bavail if os.geteuid() else disk.f_bfree)
-    spare = min((file.tell() + len(piece)) // 10, _MOST_SPARE_BYTES)
+    spare = min((file.tell() + len(piece)) // 10, _MAX_SPARE_BYTES)
     if disk.f_blocks and free < len(piece) + spare:  # some file systems tell no size
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
     file.write(piece)

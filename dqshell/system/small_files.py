@@ -13,23 +13,23 @@ from select import POLLIN
 from .deadline import Deadline
 from .interrupts import wait
 
-LIMIT = 1 << 20  # bytes
-YAML = 1 << 17  # bytes; parsing a megabyte takes ten seconds
-QUOTES_SQL = 1 << 28  # bytes, for files that contain a statement
+MAX_FILE_BYTES = 1 << 20
+MAX_YAML_BYTES = 1 << 17  # parsing a megabyte takes ten seconds
+MAX_FILE_WITH_SQL_BYTES = 1 << 28
 
-_NO_WRITER = 1.0  # seconds to wait until a pipe has a writer
-_SILENCE = 10.0  # seconds to wait for more data from a pipe
+_WRITER_WAIT_SECONDS = 1.0  # seconds to wait until a pipe has a writer
+_DATA_WAIT_SECONDS = 10.0  # seconds to wait for more data from a pipe
 _MFD_CLOEXEC = 1  # see memfd_create(2)
 
 
-def read(path: str | os.PathLike[str], limit: int = LIMIT) -> bytes:
+def read(path: str | os.PathLike[str], limit: int = MAX_FILE_BYTES) -> bytes:
     """The content of a file of at most `limit` bytes. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
         if os.fstat(descriptor).st_size > limit:
             raise _too_large(limit)
         data = bytearray()
-        deadline = Deadline(_NO_WRITER)
+        deadline = Deadline(_WRITER_WAIT_SECONDS)
         while len(data) <= limit:
             piece = _read_piece(descriptor)
             if piece:
@@ -49,7 +49,7 @@ def _read_piece(descriptor: int) -> bytes:
         try:
             return os.read(descriptor, 1 << 16)
         except BlockingIOError:
-            if not wait(descriptor, POLLIN, _SILENCE):
+            if not wait(descriptor, POLLIN, _DATA_WAIT_SECONDS):
                 raise OSError(errno.ETIMEDOUT, "this pipe sends no data") from None
 
 

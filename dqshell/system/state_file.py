@@ -18,7 +18,7 @@ from .atomic_file import AtomicFile, cannot, try_to_lock
 
 _T = TypeVar("_T")
 
-_PAUSE = 0.05  # seconds between two attempts to get a lock
+_LOCK_RETRY_SECONDS = 0.05
 
 
 class Damaged(Exception):
@@ -26,7 +26,10 @@ class Damaged(Exception):
 
 
 def load(
-    path: str | os.PathLike[str], parse: Callable[[Any], _T], limit: int = small_files.LIMIT, errors: str = "strict"
+    path: str | os.PathLike[str],
+    parse: Callable[[Any], _T],
+    limit: int = small_files.MAX_FILE_BYTES,
+    errors: str = "strict",
 ) -> _T:
     """What `parse` makes of the file's JSON. Raises OSError, and Damaged if `parse` stumbles over a key or a value.
 
@@ -86,7 +89,7 @@ def locked(directory: str | os.PathLike[str], wait: bool = False) -> Iterator[bo
             descriptor = os.open(copy, os.O_RDONLY | os.O_DIRECTORY)
             stack.callback(os.close, descriptor)
             while not (is_ours := try_to_lock(descriptor)) and wait:
-                clock.sleep(_PAUSE)
+                clock.sleep(_LOCK_RETRY_SECONDS)
             if not is_ours:
                 break
         yield is_ours

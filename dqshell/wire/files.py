@@ -12,7 +12,7 @@ from functools import partial
 
 from ..errors import RemoteProtocolError
 
-MAX_NAME = 4096
+MAX_NAME_BYTES = 4096
 """The longest file name, in bytes. Database names have at most about 500."""
 
 
@@ -50,7 +50,7 @@ class FilesDecoder:
         for _ in range((yield from self._number())):
             name = b""
             while b"\0" not in name:
-                if len(name) > MAX_NAME:
+                if len(name) > MAX_NAME_BYTES:
                     raise RemoteProtocolError("malformed files: a name has no end")
                 name += yield from self._take(8)
             size = yield from self._number()

@@ -16,14 +16,18 @@ HANDSHAKE = (1).to_bytes(8, "little")
 FAILURE, SERVER, WELCOME, SERVERS, DB, STMT, RESULT, ROWS, EMPTY, FILES, METADATA = range(11)
 """The types of responses (dqlite src/protocol.h)."""
 
-MAX_SMALL = 1 << 20
-MAX_LARGE = 1 << 31
-"""The longest body in bytes that a FrameReader accepts: MAX_LARGE (2 GiB) for ROWS, where one row can hold
+MAX_SMALL_BODY_BYTES = 1 << 20
+MAX_LARGE_BODY_BYTES = 1 << 31
+"""The longest body in bytes that a FrameReader accepts: MAX_LARGE_BODY_BYTES (2 GiB) for ROWS, where one row can hold
 several values of 1e9 bytes, and for FAILURE, which can have such rows in front of it; no limit for FILES, which is
-never held in memory; MAX_SMALL (1 MiB) for all others."""
+never held in memory; MAX_SMALL_BODY_BYTES (1 MiB) for all others."""
 
-_LIMITS = dict.fromkeys(range(METADATA + 1), MAX_SMALL) | {FAILURE: MAX_LARGE, ROWS: MAX_LARGE, FILES: 8 * 0xFFFFFFFF}
-_LARGE = (FAILURE, ROWS, FILES)
+_LIMITS = dict.fromkeys(range(METADATA + 1), MAX_SMALL_BODY_BYTES) | {
+    FAILURE: MAX_LARGE_BODY_BYTES,
+    ROWS: MAX_LARGE_BODY_BYTES,
+    FILES: 8 * 0xFFFFFFFF,
+}
+_LARGE_RESPONSE_TYPES = (FAILURE, ROWS, FILES)
 
 HEADER = Struct("<IBBxx")
 _decode_header = HEADER.unpack_from
@@ -109,7 +113,7 @@ class FrameReader:
         """The next frame, or None if more data is needed.
 
         Raises RemoteProtocolError for a header that dqlite would not send: an unknown type, no body, or a body above
-        the limit (see MAX_LARGE). Raises LocalProtocolError if a FILES body was not taken completely.
+        the limit (see MAX_LARGE_BODY_BYTES). Raises LocalProtocolError if a FILES body was not taken completely.
         """
         if self._owed:
             raise LocalProtocolError("the files of the previous response have not been taken")
@@ -163,7 +167,7 @@ def _check_stranger(head: bytes) -> None:
     """
     if head.startswith(b"HTTP/"):
         raise PeerSpeaksHttp("the peer speaks HTTP, not dqlite")
-    if head[0] in (0x15, 0x16) and head[1] == 3 and 1 <= head[2] <= 4 and head[4] not in _LARGE:
+    if head[0] in (0x15, 0x16) and head[1] == 3 and 1 <= head[2] <= 4 and head[4] not in _LARGE_RESPONSE_TYPES:
         raise PeerSpeaksTls("the peer speaks TLS")
 
 

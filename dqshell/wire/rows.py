@@ -39,7 +39,7 @@ DONE = b"\xff" * 8
 PART = b"\xee" * 8
 
 _CONVERTED = frozenset((UNIXTIME, ISO8601, BOOLEAN))
-_MOST_HEADERS = 1000  # number of cached headers
+_MAX_CACHED_HEADERS = 1000
 
 
 def header_width(count: int) -> int:
@@ -169,7 +169,7 @@ class RowDecoder:
             if types is None:
                 if not header:
                     raise RemoteProtocolError("a row without columns")
-                if len(known) >= _MOST_HEADERS:
+                if len(known) >= _MAX_CACHED_HEADERS:
                     known.clear()
                 types = known[header] = header_types(header, len(self.columns))
                 self.is_converted = self.is_converted or not _CONVERTED.isdisjoint(types)

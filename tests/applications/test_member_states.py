@@ -103,7 +103,7 @@ def test_a_machine_may_reboot_only_after_a_new_heartbeat_of_each_other_member(lx
         admin.survey()
         lxd.run(later, "m2")
         with monkeypatch.context() as patch:
-            patch.setattr(reboot_gate, "ROUNDS", 0.0)
+            patch.setattr(reboot_gate, "APPLICATION_WAIT_SECONDS", 0.0)
             with pytest.raises(Refused, match=f"no heartbeat of .*{lxd.addresses[2]}"):
                 reboot_gate.check_once_marked(admin, node)
         lxd.run(later, "m3")
@@ -125,7 +125,7 @@ def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_w
     observer.look_with_leader()
     lxd.run("UPDATE nodes SET state = 2")
     assert not observer.look().nodes[0].is_evacuated
-    monkeypatch.setattr(application_members, "_RECENT", 0.0)
+    monkeypatch.setattr(application_members, "_MAX_LIST_AGE_SECONDS", 0.0)
     assert observer.look().nodes[0].is_evacuated
     lxd.run("DROP TABLE nodes")
     assert observer.look().nodes[0].is_evacuated
@@ -164,7 +164,7 @@ def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
 
 @pytest.mark.timing
 def test_heartbeats_that_stay_away_after_a_restore_are_only_a_warning(lxd, monkeypatch):
-    monkeypatch.setattr(readiness, "ROUNDS", 0.0)
+    monkeypatch.setattr(readiness, "APPLICATION_WAIT_SECONDS", 0.0)
     network = Network()
     network.application = applications.by_name("lxd")
     target, listener = Target(lxd.addresses, network, wait=1.0), Mock(Listener)

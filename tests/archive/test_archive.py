@@ -240,8 +240,8 @@ def copy_and_die(node: RecordedNode, to: Path, steps: int) -> bool:
 @pytest.mark.slow
 def test_it_may_be_killed_at_any_moment(node: RecordedNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Before each change of a name in turn, in an archive that takes entries back, merges and removes segments."""
-    monkeypatch.setattr("dqshell.archive.store._MERGED", 3)
-    monkeypatch.setattr("dqshell.archive.store._LEFT_FOR_READERS", -1.0)
+    monkeypatch.setattr("dqshell.archive.store._SEGMENTS_PER_MERGE", 3)
+    monkeypatch.setattr("dqshell.archive.store._KEEP_MERGED_SECONDS", -1.0)
     node.fill(15)
     node.save()
     first = tmp_path / "first"

@@ -159,7 +159,7 @@ def test_the_last_change_of_a_row_is_found_far_back(node: RecordedNode, to: Path
 def test_history_names_a_damaged_file_and_goes_on_after_the_next_snapshot(
     node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("dqshell.archive.store._LARGE", 1)  # nothing is merged
+    monkeypatch.setattr("dqshell.archive.store._LARGE_SEGMENT_BYTES", 1)  # nothing is merged
     for _ in range(6):
         grow(node, to, keeps=25)
     path = sorted(to.glob("0*"))[2]
@@ -171,7 +171,7 @@ def test_history_names_a_damaged_file_and_goes_on_after_the_next_snapshot(
 
 
 def test_merged_files_have_the_same_history(node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.archive.store._MERGED", 3)
+    monkeypatch.setattr("dqshell.archive.store._SEGMENTS_PER_MERGE", 3)
     for _ in range(3):
         grow(node, to)
     assert list(to.glob(f"{1:016}-{12:016}*")) + list(to.glob(f"{1:016}-{22:016}*"))

@@ -295,7 +295,7 @@ def test_a_backup_waits_until_voters_answer_again(
 def test_a_backup_that_is_interrupted_leaves_nothing_behind(
     when: str, cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(soundness, "_STEPS", 100)
+    monkeypatch.setattr(soundness, "_STEPS_PER_INTERRUPT_CHECK", 100)
     fill(cluster, database, 1000)
 
     def interrupt(text: str) -> None:

@@ -86,11 +86,11 @@ def test_a_text_that_the_server_takes_for_a_number_does_not_change_in_silence(no
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("largest", [restore.LARGEST, 0], ids=["in one transaction", "in batches"])
+@pytest.mark.parametrize("largest", [restore.MAX_ONE_TRANSACTION_BYTES, 0], ids=["in one transaction", "in batches"])
 def test_a_row_may_have_more_values_than_old_servers_count(
     largest: int, node: Sandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(restore, "LARGEST", largest)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", largest)
     columns = ", ".join(f"c{number}" for number in range(300))
     rows = "INSERT INTO t (c0, c200, c299) VALUES (random() / 7.0, 'a' || char(0), x'00');" * 60
     make(Path("a.db"), f"CREATE TABLE t ({columns}); {rows}")
@@ -171,12 +171,12 @@ def test_a_large_backup_goes_over_the_schema_that_a_program_has_just_made(node: 
     assert tables(node, "library") == ["version", "t"]
 
 
-@pytest.mark.parametrize("room", [restore.ROOM, 0])
+@pytest.mark.parametrize("room", [restore.MAX_OLD_AND_NEW_BYTES, 0])
 def test_batches_drop_nothing_if_a_trigger_is_rejected(
     node: Sandbox, monkeypatch: pytest.MonkeyPatch, room: int
 ) -> None:
-    monkeypatch.setattr(restore, "ROOM", room)
-    monkeypatch.setattr(restore, "LARGEST", 0)
+    monkeypatch.setattr(restore, "MAX_OLD_AND_NEW_BYTES", room)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 0)
     make(
         Path("a.db"),
         """CREATE TABLE t (a); CREATE TRIGGER i AFTER INSERT ON t BEGIN SELECT 1; END; PRAGMA writable_schema=ON;

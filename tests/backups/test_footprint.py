@@ -140,8 +140,8 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def site(nodes: Sandbox, files: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(second_look, "SECONDS", 0.0)
-    monkeypatch.setattr("dqshell.backups.followers.ELECTION_TIMEOUT", 0.0)
+    monkeypatch.setattr(second_look, "REACTION_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr("dqshell.backups.followers.ELECTION_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr("dqshell.applications.DATABASES", ())  # or the name would be taken for that of Juju's
     check.readmit(nodes)
     check.on_leader(nodes, DATABASE, shop.fill, "make the tables")

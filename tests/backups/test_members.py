@@ -109,7 +109,7 @@ def test_a_rebuilt_cluster_keeps_its_identities(scene, addresses, monkeypatch, w
     members = scene.rows(MEMBERS)
     data = scene.save(lxd("cab", addresses, "old"))
     if way == "in batches":
-        monkeypatch.setattr(restore, "LARGEST", 1 << 17)
+        monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 1 << 17)
         scene.save(lxd("cab", addresses, "old") + "CREATE TABLE large AS SELECT zeroblob(200000) AS b;")
     if way == "dot":
         done = scene.dqshell("--yes", "db.bin", f".restore --force {scene.file}")

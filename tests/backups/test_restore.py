@@ -136,7 +136,7 @@ def many_rows(path: Path, rows: int = 25_000) -> Path:
 @pytest.fixture(autouse=True)
 def _all_progress_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     """Some tests kill the leader at a certain progress message. A fast restore would otherwise skip that message."""
-    monkeypatch.setattr("dqshell.system.progress._INTERVAL", 0.0)
+    monkeypatch.setattr("dqshell.system.progress._REPORT_INTERVAL_SECONDS", 0.0)
 
 
 def silence(text: str) -> None:
@@ -177,7 +177,7 @@ def tables(cluster: Sandbox, database: str) -> list[str]:
     return [str(row[0]) for row in fetch(cluster, database, "SELECT name FROM sqlite_schema WHERE type = 'table'")]
 
 
-@pytest.mark.parametrize("largest", [restore.LARGEST, 0], ids=["in one transaction", "in batches"])
+@pytest.mark.parametrize("largest", [restore.MAX_ONE_TRANSACTION_BYTES, 0], ids=["in one transaction", "in batches"])
 def test_everything_comes_back(
     largest: int,
     cluster: Sandbox,
@@ -186,7 +186,7 @@ def test_everything_comes_back(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(restore, "LARGEST", largest)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", largest)
     run(cluster, original, database)
     with Search(cluster.addresses).run(10.0) as connection:
         back_up(connection, database, str(tmp_path / "copy.db"), role="leader", progress=silence)
@@ -336,7 +336,12 @@ def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, da
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("largest", "fate"),
-    [(restore.LARGEST, survive), (restore.LARGEST, vanish), (0, survive), (0, vanish)],
+    [
+        (restore.MAX_ONE_TRANSACTION_BYTES, survive),
+        (restore.MAX_ONE_TRANSACTION_BYTES, vanish),
+        (0, survive),
+        (0, vanish),
+    ],
     ids=["applied", "not applied", "applied, in batches", "not applied, in batches"],
 )
 def test_with_tokens_a_commit_without_an_answer_is_settled(
@@ -347,7 +352,7 @@ def test_with_tokens_a_commit_without_an_answer_is_settled(
     largest: int,
     fate: Callable[[Sandbox, int, list[int]], None],
 ) -> None:
-    monkeypatch.setattr(restore, "LARGEST", largest)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", largest)
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     path = many_rows(tmp_path / "many.db", 100)
     leader = leader_of(cluster)
@@ -388,7 +393,7 @@ def test_the_table_of_tokens_is_neither_restored_nor_replaced(cluster: Sandbox, 
 def test_batches_go_on_with_the_next_leader(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(restore, "LARGEST", 0)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 0)
     cluster = fresh_cluster()
     path = many_rows(tmp_path / "many.db", 50_000)
     leaders: list[int] = []

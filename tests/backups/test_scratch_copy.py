@@ -46,7 +46,7 @@ def exported(database: sqlite3.Connection, mode: str, names: list[str]) -> tuple
 @pytest.mark.parametrize("width", [1, 2, 17])
 @pytest.mark.parametrize("last", ["1", "'a' || char(0) || 'b'", "CAST(x'ff' AS TEXT)"])
 def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) -> None:
-    monkeypatch.setattr("dqshell.backups.scratch_copy._PAGE_BYTES", 300)
+    monkeypatch.setattr("dqshell.backups.scratch_copy._RESULT_PAGE_BYTES", 300)
     chance, names = random.Random(width), [f"c{number}" for number in range(width)]
     modes = ("csv", "tsv", "json", "jsonl", "insert", "list", "html")
     with closing(sqlite3.connect(":memory:")) as database:

@@ -19,7 +19,7 @@ def scene(fresh_cluster, monkeypatch, tmp_path):
     cluster = fresh_cluster(3, STEADY_LATENCY_MS)
     servers = "-s", ",".join(cluster.addresses), "--timeout", "2"
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setattr(dump, "PREPARING", 2.0)
+    monkeypatch.setattr(dump, "FIRST_BYTE_WAIT_SECONDS", 2.0)
     assert within(*servers, "shop", "CREATE TABLE t (n)").code == 0
     leader = cluster.addresses[leader_of(cluster) - 1]
     asked: list[str] = []
@@ -46,7 +46,7 @@ def scene(fresh_cluster, monkeypatch, tmp_path):
 @pytest.mark.parametrize(("is_large", "code"), [(True, 4), (False, 1)])
 def test_compare_goes_on_only_after_a_small_copy(scene, monkeypatch, is_large, code) -> None:
     if is_large:
-        monkeypatch.setattr(crashes, "LARGE_COPY", 4096, raising=False)
+        monkeypatch.setattr(crashes, "LARGE_COPY_BYTES", 4096, raising=False)
     done, asked = scene("compare", "shop", is_known=True)
     assert (done.code, len(asked) == 1) == (code, is_large), done
 

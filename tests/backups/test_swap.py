@@ -31,8 +31,8 @@ def node(fresh_cluster, tmp_path, monkeypatch):
     """One node with the content of old.db. Every file counts as large."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr("dqshell.system.progress._INTERVAL", -1)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 0)
+    monkeypatch.setattr("dqshell.system.progress._REPORT_INTERVAL_SECONDS", -1)
     for age in "old", "new":
         make(Path(f"{age}.db"), SCHEMA.format(age))
     cluster = fresh_cluster(nodes=1)
@@ -65,7 +65,7 @@ def stop(node, *, cleans_up: bool):
 
 @pytest.mark.parametrize("quick_to_index", [100, 0], ids=["indexes last", "indexes first"])
 def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, monkeypatch, quick_to_index):
-    monkeypatch.setattr(batches, "_QUICK_TO_INDEX", quick_to_index)
+    monkeypatch.setattr(batches, "_MAX_LATE_INDEX_ROWS", quick_to_index)
     ages = "SELECT age FROM words('old OR new') UNION SELECT main FROM children"
     seen = []
     with Client(node, node.addresses[0], "library") as program:
@@ -87,7 +87,7 @@ def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, mo
 @pytest.mark.servers(since="1.18.2")
 def test_a_large_file_gets_a_warning(node, monkeypatch):
     assert "warning" not in dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr
-    monkeypatch.setattr("dqshell.driver.sessions.large_loads.LARGE", 10)
+    monkeypatch.setattr("dqshell.driver.sessions.large_loads.LARGE_LOAD_BYTES", 10)
     assert dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr == Facts("warning", "library", "crash")
 
 
@@ -163,7 +163,7 @@ def test_of_two_restores_the_later_one_wins_and_the_other_says_so(node):
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("cleans_up", [True, False], ids=["interrupted", "killed"])
 def test_without_room_the_old_content_is_saved_and_both_ways_out_work(node, monkeypatch, cleans_up):
-    monkeypatch.setattr(restore, "ROOM", 0)
+    monkeypatch.setattr(restore, "MAX_OLD_AND_NEW_BYTES", 0)
     done = stop(node, cleans_up=cleans_up)
     first_way_back, again, back = commands_in(done.stderr)
     assert first_way_back == back
@@ -181,14 +181,14 @@ def test_without_room_the_old_content_is_saved_and_both_ways_out_work(node, monk
 
 
 def test_nothing_is_dropped_if_the_old_content_cannot_be_saved(node, monkeypatch):
-    monkeypatch.setattr(restore, "ROOM", 0)
+    monkeypatch.setattr(restore, "MAX_OLD_AND_NEW_BYTES", 0)
     done = within("-s", node.addresses[0], *FORCE, "new.db", "library", XDG_STATE_HOME=str(Path("old.db").resolve()))
     assert (done.code, done.stderr) == (1, Facts("could not be saved", "Nothing was restored")), done
     assert is_like(node, "old.db")
 
 
 def test_the_marker_of_an_earlier_version_is_understood(node, monkeypatch):
-    monkeypatch.setattr(restore, "ROOM", 0)
+    monkeypatch.setattr(restore, "MAX_OLD_AND_NEW_BYTES", 0)
     as_a_program(node, "CREATE TABLE dqshell_restore_unfinished AS SELECT 'new.db' AS file")
     health = dqshell(node, "health", "library")
     [again] = commands_in(health.stdout + health.stderr)

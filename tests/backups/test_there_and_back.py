@@ -46,7 +46,7 @@ def test_every_value_comes_back_with_its_type_and_its_bytes(
     as_backup(tmp_path / "made.db", tmp_path / "0.db")
     servers = ("-s", fresh_cluster(nodes=1).addresses[0])
     for turn in range(2):
-        monkeypatch.setattr(restore, "LARGEST", random.choice([0, 1 << 30]))
+        monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", random.choice([0, 1 << 30]))
         done = within(*servers, "restore", "--force", "--yes", str(tmp_path / f"{turn}.db"), "library")
         assert done.code == 0, done
         if turn == 0:

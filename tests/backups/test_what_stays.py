@@ -64,9 +64,9 @@ def test_the_sizes_are_told_before_the_question_and_come_true(node, options):
     assert megabytes(node) == pytest.approx(size, abs=0.1)
 
 
-@pytest.mark.parametrize("largest", [restore.LARGEST, 0], ids=["in one transaction", "in batches"])
+@pytest.mark.parametrize("largest", [restore.MAX_ONE_TRANSACTION_BYTES, 0], ids=["in one transaction", "in batches"])
 def test_what_was_saved_first_comes_back(node, monkeypatch, largest):
-    monkeypatch.setattr(restore, "LARGEST", largest)
+    monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", largest)
     [back] = commands_in(dqshell(node, *FORCE, "--save-first", "new.db", "library").stderr)
     assert is_like(node, "new.db")
     assert within("--yes", *back).code == 0

@@ -34,7 +34,7 @@ def make(file: Path, tables: int, pages: int) -> None:
 def cost(sandbox: Sandbox, file: Path, *, in_batches: bool) -> float:
     node = sandbox.status()[0].pid
     before = cpu_time(node)
-    with patch.object(restore, "LARGEST", 0 if in_batches else sys.maxsize):
+    with patch.object(restore, "MAX_ONE_TRANSACTION_BYTES", 0 if in_batches else sys.maxsize):
         done = within("-s", sandbox.addresses[0], "restore", "--force", "--yes", str(file), "bench")
     assert done.code == 0, done
     return cpu_time(node) - before

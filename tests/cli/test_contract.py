@@ -148,7 +148,7 @@ def check_change(cluster: Sandbox, words: list[str], is_repeated: bool) -> None:
 def _in_a_directory_of_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr(second_look, "SECONDS", 0.0)  # no controller of Kubernetes runs
+    monkeypatch.setattr(second_look, "REACTION_WAIT_SECONDS", 0.0)  # no controller of Kubernetes runs
 
 
 def test_every_command_prints_json(fresh_cluster: ClusterFactory, free_port: int) -> None:

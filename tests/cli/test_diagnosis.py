@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 import pytest
 
 from dqshell import __version__
-from dqshell.cli.bug_report import KEPT
+from dqshell.cli.bug_report import MAX_KEPT_FILES
 from dqshell.cli.main import run
 from dqshell.driver import Connection
 from dqshell.output.console import Console
@@ -151,12 +151,12 @@ def test_without_a_file_the_traceback_is_shown(node: Pretender, monkeypatch: pyt
 
 def test_old_files_of_bugs_are_removed(node: Pretender, bugs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bugs.mkdir(parents=True)
-    for number in range(KEPT + 5):
+    for number in range(MAX_KEPT_FILES + 5):
         (bugs / f"20200101-{number:06}-x.txt").touch()
     monkeypatch.setattr(Console, "line", bug)
     ended = with_a_bug("-s", node.address, "leader")
     files = sorted(bugs.iterdir())
-    assert (len(files), files[0].name) == (KEPT, "20200101-000006-x.txt")
+    assert (len(files), files[0].name) == (MAX_KEPT_FILES, "20200101-000006-x.txt")
     assert str(files[-1]) in ended.stderr
 
 

@@ -94,7 +94,7 @@ def test_heartbeats_are_left_out_with_a_notice_but_not_for_programs(home: str) -
 def test_a_long_search_shows_its_progress_on_a_terminal(home: str, monkeypatch: pytest.MonkeyPatch) -> None:
     seconds = count()
     monkeypatch.setattr("dqshell.system.clock.monotonic", lambda: next(seconds))  # each entry takes one
-    monkeypatch.setattr("dqshell.history.history._MOST_HELD", 0)
+    monkeypatch.setattr("dqshell.history.history._MAX_HELD_STEPS", 0)
 
     def screen(*words: str, is_terminal: bool = True) -> str:
         both = StringIO()

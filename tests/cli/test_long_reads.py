@@ -137,7 +137,7 @@ def test_a_slow_reader_of_a_small_dump_keeps_no_transaction_open(node, database,
         write(self, text)
 
     fill(node, database, "new")
-    monkeypatch.setattr(consistent_read, "_IN_MEMORY", 50)
+    monkeypatch.setattr(consistent_read, "_MAX_IN_MEMORY_CHARACTERS", 50)
     monkeypatch.setattr(Console, "write", stall)
     done = run(node, database, ".dump u")
     assert (done.code, done.stdout.splitlines()[-2:]) == (0, ["INSERT INTO u VALUES(0);", "COMMIT;"]), done
@@ -312,7 +312,7 @@ def test_the_lock_is_announced_and_never_taken_if_read_only(by_pages, node, data
 @pytest.mark.servers(since="1.18.3")
 def test_a_copy_that_cannot_get_the_lock_becomes_no_long_reader(node, database, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(dump, "sends_pages", lambda _: False)
-    monkeypatch.setattr(locked_copy, "_LOCK_WAIT", 0.1)
+    monkeypatch.setattr(locked_copy, "_LOCK_WAIT_SECONDS", 0.1)
     with Session(node.addresses, fill(node, database, "auto_vacuum")) as writer:
         writer.run("BEGIN IMMEDIATE")
         done = run(node, *words_of("backup", database, tmp_path / "out"))

@@ -102,7 +102,7 @@ def test_a_transaction_does_not_write_before_its_reader_has_the_rows(node: Sandb
 
 
 def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(backlog, "LIMIT", 1 << 20)
+    monkeypatch.setattr(backlog, "MAX_FILE_BYTES", 1 << 20)
     notices = Notices()
     with Session(node.addresses, "d", listener=notices) as session:
         result = session.run(ALL)
@@ -112,7 +112,7 @@ def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch:
 
 
 def test_a_steady_but_slow_reader_is_overtaken(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(backlog, "LIMIT", 1 << 20)  # the warning shows that the file was filled
+    monkeypatch.setattr(backlog, "MAX_FILE_BYTES", 1 << 20)  # the warning shows that the file was filled
     notices = Notices()
     with Session(node.addresses, "d", listener=notices) as session:
         pages = iter(session.run(ALL).pages)

@@ -202,7 +202,7 @@ def test_the_roles_are_left_to_the_application_and_its_next_heartbeat_is_waited_
 
 @pytest.mark.slow
 def test_no_node_goes_down_while_the_application_misses_another(lxd, monkeypatch):
-    monkeypatch.setattr("dqshell.cluster.readiness.application.ROUNDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)
     beat(lxd, lxd.cluster.addresses[3], "-1 hour")
     done = lxd.run(*LXD, "rolling-restart", "--yes", "--wait", "1", "--exec", lxd.command, lxd.follower)
     assert (done.code, done.stderr, lxd.asked) == (124, Facts("LXD counts m4 as offline", "--force"), []), done
@@ -221,7 +221,7 @@ def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd
 @pytest.mark.slow
 def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
     """Released versions have drained LXD as they drain a plain cluster."""
-    monkeypatch.setattr("dqshell.cluster.readiness.application.ROUNDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)
     node = lxd.follower
     assert lxd.run("drain", "--yes", node).code == 0
     done = lxd.run(*LXD, "undrain", "--yes", node)

@@ -37,7 +37,7 @@ def roll_until_warned(site, node, monkeypatch, *words):
             restart(site.cluster, node)
 
     monkeypatch.setattr(Console, "warning", restart_then)
-    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.restart._AFTER_FAILURE", 0.2)
+    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.restart._FAILURE_GRACE_SECONDS", 0.2)
     options = "--no-proof", "--stable", "0", "--wait", "60", "--exec", site.command
     return site.run("rolling-restart", "-q", node, *options, *words)
 

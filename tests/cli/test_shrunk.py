@@ -29,7 +29,7 @@ from tests.facts import Facts
 
 crashing = pytest.mark.servers(since="1.18.3")
 
-ELECTION_TIMEOUT = followers.ELECTION_TIMEOUT
+ELECTION_TIMEOUT = followers.ELECTION_TIMEOUT_SECONDS
 
 FILL = """CREATE TABLE t (b);
 WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)
@@ -65,7 +65,7 @@ def nodes(launcher: list[str]) -> Iterator[Sandbox]:
 
 @pytest.fixture(autouse=True)
 def _short_elections(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(followers, "ELECTION_TIMEOUT", 1.0)
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", 1.0)
 
 
 @pytest.fixture
@@ -238,7 +238,7 @@ def test_a_follower_that_has_not_received_the_cure_is_given_time(
     votes, which makes the leader connect anew."""
     cluster, address = fresh_cluster(2, UNHURRIED_MS), f"127.0.0.1:{free_port}"
     advice = shrink(cluster, database).stderr
-    monkeypatch.setattr(followers, "ELECTION_TIMEOUT", ELECTION_TIMEOUT)
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", ELECTION_TIMEOUT)
     # This latency gives dqlite's default election timeout.
     with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
         with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
@@ -264,7 +264,7 @@ def test_a_follower_that_loses_its_leader_meanwhile_is_not_copied(
     follow(cluster, shrink(cluster, database).stderr)
     leader = leader_of(cluster)
     keeps_up = followers.Followers.keeps_up
-    monkeypatch.setattr(followers, "ELECTION_TIMEOUT", 60.0)
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", 60.0)
     monkeypatch.setattr(followers.Followers, "keeps_up", lambda *given: cluster.kill(leader) or keeps_up(*given))
     done = run(cluster, "dump", cluster.addresses[2 - leader], database, "-o", str(tmp_path))
     assert (done.code, done.stderr, dumps) == (7, Facts("has not caught up"), []), done
@@ -362,7 +362,7 @@ def test_our_own_commands_neither_hide_a_vacuum_nor_look_like_one(
     with closing(sqlite3.connect("file.db")) as file:
         file.executescript("CREATE TABLE t (a UNIQUE); CREATE VIRTUAL TABLE words USING fts5(text); ANALYZE")
     if what == "batches":
-        monkeypatch.setattr(restore, "LARGEST", 0)
+        monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 0)
         before = "PRAGMA user_version=1;"
     else:
         before = "CREATE TABLE old (a);"

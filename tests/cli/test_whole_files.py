@@ -261,7 +261,7 @@ def test_a_restore_does_not_replace_a_database_with_a_longer_name(size, run, dat
 
 
 def test_progress_never_passes_the_total(cluster, database, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr("dqshell.system.progress._INTERVAL", -1)
+    monkeypatch.setattr("dqshell.system.progress._REPORT_INTERVAL_SECONDS", -1)
     make(f"{tmp_path}/a.db", "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1); ANALYZE")
     told: list[str] = []
     with SqliteFile(f"{tmp_path}/a.db", str) as source, Session(cluster.addresses, database) as session:

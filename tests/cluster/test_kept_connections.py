@@ -72,7 +72,7 @@ def test_a_drain_of_the_leader_takes_few_connections_and_closes_them(
 ):
     # A busy machine must not add any.
     monkeypatch.setattr(kept_connections, "Deadline", lambda _: Deadline(inf))
-    monkeypatch.setattr(kept_connections, "_RETURN", AT_ONCE)
+    monkeypatch.setattr(kept_connections, "_RETURN_WAIT_SECONDS", AT_ONCE)
     with Client(cluster, leader, database) as client:
         client.execute("CREATE TABLE t (n)")
     words, state = ("-s", leader, "--yes", leader), str(tmp_path)

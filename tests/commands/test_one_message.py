@@ -39,7 +39,7 @@ def proxies(cluster: Sandbox) -> Iterator[dict[str, Proxy]]:
 @pytest.fixture
 def script(proxies: dict[str, Proxy], database: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Shell]:
     """A script whose next request is its next statement: the session knows the schema, and does not test the node."""
-    monkeypatch.setattr("dqshell.driver.sessions.state._IDLE", LIMIT)
+    monkeypatch.setattr("dqshell.driver.sessions.state._CHECK_AFTER_IDLE_SECONDS", LIMIT)
     output = console()
     with Session(list(proxies), database, listener=output, create=True) as session:
         shell = Shell(Interpreter(session, output, in_script=True))

@@ -215,7 +215,7 @@ def filled(launcher: list[str], tmp_path_factory: pytest.TempPathFactory) -> Ite
 def _in_a_directory_of_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr(second_look, "SECONDS", 0.0)  # no controller of Kubernetes runs
+    monkeypatch.setattr(second_look, "REACTION_WAIT_SECONDS", 0.0)  # no controller of Kubernetes runs
 
 
 @pytest.fixture

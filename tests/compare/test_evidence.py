@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.compare.evidence import HOLE, LOOKS, Evidence, Mark, Verdict
+from dqshell.compare.evidence import CONFIRMING_LOOKS, MISSING_PAGE_HASH, Evidence, Mark, Verdict
 
 LEADER = [1, 2, 3]
 OTHER = [1, 2, 99]
@@ -26,12 +26,12 @@ def test_a_page_is_cleared_if_the_node_writes_it_again_or_the_leader_gets_it(
 def test_a_page_that_the_node_loses_is_not_cleared_when_the_node_grows_beyond_it() -> None:
     evidence = Evidence(OTHER, LEADER, True, list)
     assert look(evidence, [1, 2], LEADER) is Verdict.LOOK_AGAIN
-    assert look(evidence, [1, 2, HOLE, 4], [*LEADER, 4]) is Verdict.LOOK_AGAIN
+    assert look(evidence, [1, 2, MISSING_PAGE_HASH, 4], [*LEADER, 4]) is Verdict.LOOK_AGAIN
     assert evidence.lasting == [3]
 
 
 def test_a_hole_is_cleared_when_the_node_writes_the_page() -> None:
-    assert look(Evidence([1, HOLE, 3], LEADER, True, list), [1, 7, 3], [1, 8, 3]) is Verdict.SAME
+    assert look(Evidence([1, MISSING_PAGE_HASH, 3], LEADER, True, list), [1, 7, 3], [1, 8, 3]) is Verdict.SAME
 
 
 def test_free_pages_do_not_count() -> None:
@@ -72,11 +72,12 @@ def test_a_node_that_has_applied_the_mark_is_looked_at_again(node: list[int], ve
 
 
 @pytest.mark.parametrize(
-    ("contents", "verdict"), [(range(10, 10 + LOOKS), Verdict.DIFFERS), ([10] * LOOKS, Verdict.DIFFERS_OR_LAGS)]
+    ("contents", "verdict"),
+    [(range(10, 10 + CONFIRMING_LOOKS), Verdict.DIFFERS), ([10] * CONFIRMING_LOOKS, Verdict.DIFFERS_OR_LAGS)],
 )
 def test_only_ever_new_writes_of_others_replace_a_mark(contents: list[int], verdict: Verdict) -> None:
     evidence = Evidence(OTHER, LEADER, True, list)
     verdicts = [look(evidence, [1, page, 99], [1, page, 3], is_time_over=True) for page in contents]
-    assert verdicts == [Verdict.LOOK_AGAIN] * (LOOKS - 1) + [Verdict.NEEDS_MARK]
+    assert verdicts == [Verdict.LOOK_AGAIN] * (CONFIRMING_LOOKS - 1) + [Verdict.NEEDS_MARK]
     evidence.add_mark(Mark.IMPOSSIBLE)
     assert evidence.verdict(is_time_over=True) is verdict

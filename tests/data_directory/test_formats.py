@@ -17,7 +17,14 @@ from dqshell.data_directory.configuration import (
 )
 from dqshell.data_directory.damage import CutOff, Damaged
 from dqshell.data_directory.metadata import RaftMetadata, decode_metadata, encode_metadata
-from dqshell.data_directory.segments import FIRST_BATCH, MOST_ENTRIES, Entry, encode_segment, read_batch, read_format
+from dqshell.data_directory.segments import (
+    FIRST_BATCH_OFFSET,
+    MAX_BATCH_ENTRIES,
+    Entry,
+    encode_segment,
+    read_batch,
+    read_format,
+)
 from dqshell.data_directory.source import checksum
 from tests.data_directory.build import encode_snapshot_meta, source_of
 from tests.wire.strategies import U64
@@ -79,7 +86,7 @@ def test_a_role_of_a_newer_release_is_an_unknown_format() -> None:
 def test_entries_are_read_as_they_were_written(entries: list[tuple[int, int, bytes]]) -> None:
     source = source_of(encode_segment(entries))
     read_format(source)
-    batch = read_batch(source, FIRST_BATCH)
+    batch = read_batch(source, FIRST_BATCH_OFFSET)
     assert batch.end == source.size
     found = list(batch.entries(7))
     assert [(entry.term, entry.type, source.read(entry.at, entry.size)) for entry in found] == entries
@@ -89,17 +96,19 @@ def test_entries_are_read_as_they_were_written(entries: list[tuple[int, int, byt
 @given(entries=ENTRIES, data=st.data())
 def test_a_changed_bit_in_a_batch_is_found(entries: list[tuple[int, int, bytes]], data: st.DataObject) -> None:
     segment = bytearray(encode_segment(entries))
-    at = data.draw(st.integers(FIRST_BATCH, len(segment) - 1))
+    at = data.draw(st.integers(FIRST_BATCH_OFFSET, len(segment) - 1))
     segment[at] ^= 1 << data.draw(st.integers(0, 7))
     with pytest.raises(Damaged):
-        read_batch(source_of(bytes(segment)), FIRST_BATCH)
+        read_batch(source_of(bytes(segment)), FIRST_BATCH_OFFSET)
 
 
 @given(entries=ENTRIES, data=st.data())
 def test_a_batch_that_is_cut_off_is_named_so(entries: list[tuple[int, int, bytes]], data: st.DataObject) -> None:
     segment = encode_segment(entries)
     with pytest.raises(CutOff):
-        read_batch(source_of(segment[: data.draw(st.integers(FIRST_BATCH, len(segment) - 1))]), FIRST_BATCH)
+        read_batch(
+            source_of(segment[: data.draw(st.integers(FIRST_BATCH_OFFSET, len(segment) - 1))]), FIRST_BATCH_OFFSET
+        )
 
 
 @given(data=st.binary(max_size=200))
@@ -117,11 +126,11 @@ def test_any_bytes_are_read_or_refused(data: bytes) -> None:
 
 def test_a_number_of_entries_that_lies_allocates_nothing() -> None:
     with pytest.raises(CutOff):
-        read_batch(source_of(bytes(8) + MOST_ENTRIES.to_bytes(8, "little") + bytes(64)), 0)
+        read_batch(source_of(bytes(8) + MAX_BATCH_ENTRIES.to_bytes(8, "little") + bytes(64)), 0)
     with pytest.raises(Damaged):
-        read_batch(source_of(bytes(8) + (MOST_ENTRIES + 1).to_bytes(8, "little") + bytes(64)), 0)
+        read_batch(source_of(bytes(8) + (MAX_BATCH_ENTRIES + 1).to_bytes(8, "little") + bytes(64)), 0)
 
 
 def test_an_entry_knows_where_its_data_is() -> None:
     source = source_of(encode_segment([(1, 2, b"12345678"), (1, 1, b"x")]))
-    assert list(read_batch(source, FIRST_BATCH).entries(1)) == [Entry(1, 1, 2, 56, 8), Entry(2, 1, 1, 64, 8)]
+    assert list(read_batch(source, FIRST_BATCH_OFFSET).entries(1)) == [Entry(1, 1, 2, 56, 8), Entry(2, 1, 1, 64, 8)]

@@ -44,7 +44,7 @@ def connect(cluster: Sandbox) -> Iterator[Connector]:
 @pytest.fixture
 def trusting(monkeypatch: pytest.MonkeyPatch) -> None:
     """Sessions send statements without a question, however long a busy machine lets their connections rest."""
-    monkeypatch.setattr(state, "_IDLE", LIMIT)
+    monkeypatch.setattr(state, "_CHECK_AFTER_IDLE_SECONDS", LIMIT)
     monkeypatch.setattr(DeclaredTypes, "prepare", lambda _self, _connection, _statement, behind, _is_open: behind)
     monkeypatch.setattr(Counters, "prepare", lambda _self, _connection, _statement, behind: behind)
 

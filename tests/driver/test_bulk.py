@@ -9,7 +9,7 @@ import pytest
 
 from dqshell.driver import Connection, Session
 from dqshell.driver.bulk.batch import Rejected, most_rows
-from dqshell.driver.bulk.insert import CAREFUL_ROWS, Bulk
+from dqshell.driver.bulk.insert import MAX_CAREFUL_BATCH_ROWS, Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
     Busy,
@@ -269,11 +269,11 @@ def test_savepoints_are_gone_from_a_transaction_that_others_began(session: Sessi
 def test_bad_rows_do_not_keep_other_writers_out_for_the_time_of_a_whole_batch(session: Session) -> None:
     seen: list[tuple[object, int]] = []
     bulk = Bulk(session, "t", width=2, reject=lambda bad: seen.append((bad.origin, bulk.applied)))
-    for number in range(3 * CAREFUL_ROWS):
-        bulk.add((0 if number in (7, 3 * CAREFUL_ROWS - 1) else number, "x"), number)
+    for number in range(3 * MAX_CAREFUL_BATCH_ROWS):
+        bulk.add((0 if number in (7, 3 * MAX_CAREFUL_BATCH_ROWS - 1) else number, "x"), number)
     bulk.flush()
-    careful = CAREFUL_ROWS // most_rows(2) * most_rows(2)
-    assert seen == [(7, careful - 1), (3 * CAREFUL_ROWS - 1, 3 * CAREFUL_ROWS - 2)]
+    careful = MAX_CAREFUL_BATCH_ROWS // most_rows(2) * most_rows(2)
+    assert seen == [(7, careful - 1), (3 * MAX_CAREFUL_BATCH_ROWS - 1, 3 * MAX_CAREFUL_BATCH_ROWS - 2)]
 
 
 @pytest.mark.parametrize("conflict", ["ROLLBACK", "FAIL", "ABORT", "IGNORE", "REPLACE"])
@@ -347,11 +347,11 @@ def test_in_doubt_are_only_the_rows_of_that_commit(session: Session, monkeypatch
     lose_the_answer_to_commit(session, monkeypatch, reach=True)
     rejected: list[object] = []
     bulk = Bulk(session, "t", width=2, reject=lambda bad: rejected.append(bad.origin))
-    for number in range(CAREFUL_ROWS * 2):
+    for number in range(MAX_CAREFUL_BATCH_ROWS * 2):
         bulk.add((0 if number == 7 else number, "x"), number)
     with pytest.raises(LeadershipLost):
         bulk.flush()
-    careful = CAREFUL_ROWS // most_rows(2) * most_rows(2)
+    careful = MAX_CAREFUL_BATCH_ROWS // most_rows(2) * most_rows(2)
     assert (bulk.settled, bulk.doubtful) == (0, careful)
     assert rejected == [7]  # as whoever goes on behind them will not try it again
     assert content(session, "SELECT max(a) FROM t") == [(careful - 1,)]

@@ -136,7 +136,7 @@ def test_the_limit_is_a_setting_of_connect(other: Session) -> None:
 def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, then: str
 ) -> None:
-    monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", SOON)
+    monkeypatch.setattr(idle_timeout, "USUAL_IDLE_SECONDS", SOON)
     cluster, notices = fresh_cluster(1), Notices()
     with Session(cluster.addresses, "d", create=True) as other:
         other.run("CREATE TABLE t (n, b)")
@@ -158,7 +158,7 @@ def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
 
 @pytest.mark.servers(since="1.18.2")
 def test_a_report_keeps_its_snapshot_although_a_row_is_added(other: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", 0.1)
+    monkeypatch.setattr(idle_timeout, "USUAL_IDLE_SECONDS", 0.1)
     with closing(driver.connect(other.addresses, other.database)) as report:
         report.execute("SELECT n FROM t").fetchall()
         wait_until(is_watching, "other writers are not watched")
@@ -179,7 +179,7 @@ def is_watching() -> bool:
 def test_a_program_that_forgets_its_transaction_after_a_typo_ends_no_node(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, write: str, usual_limit: float
 ) -> None:
-    monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", usual_limit)
+    monkeypatch.setattr(idle_timeout, "USUAL_IDLE_SECONDS", usual_limit)
     cluster = fresh_cluster(1)
     with Session(cluster.addresses, "d", create=True) as other, Session(cluster.addresses, "d") as session:
         other.run("CREATE TABLE t AS SELECT zeroblob(1e6) AS b")
@@ -231,7 +231,7 @@ if not os.fork():
     os._exit(0)
 os.wait()
 first.pop(0).close()
-idle_timeout.USUAL_LIMIT = 0
+idle_timeout.USUAL_IDLE_SECONDS = 0
 writer = connect(sys.argv[1], "a", autocommit=True)
 while any(one.session.keeper.idle.holds_snapshot for one in first):
     writer.execute("UPDATE t SET n = n + 1")

@@ -46,7 +46,7 @@ def test_a_node_that_never_answers_and_still_leads_is_given_up(
     database: str,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(reply, "_LONG", 0.3)
+    monkeypatch.setattr(reply, "_STUCK_AFTER_SECONDS", 0.3)
     cluster = fresh_cluster(1)
     told = Told()
     with Session(cluster.addresses, database, limits=Limits()) as session:

@@ -75,7 +75,7 @@ def test_an_index_with_long_keys_may_get_the_root_of_a_table(tmp_path: Path) -> 
 
 
 def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.history.moment._MOST_KEPT", 1)
+    monkeypatch.setattr("dqshell.history.moment._MAX_DIRTY_PAGES", 1)
     with closing(Pages()) as pages:
         pages.keep({2: page(1)})
         pages.defer(LogEvent(2, 1, Frames("library", SIZE, [2], 0)), lambda *_: page(2))

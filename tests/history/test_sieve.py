@@ -178,8 +178,8 @@ def compare(path: Path, seed: int, most_texts: int) -> int:
 
 def use_small_limits(patch: pytest.MonkeyPatch) -> None:
     patch.setattr("dqshell.history.history._PAGES_PER_ENTRY", 10**6)  # follow each table
-    patch.setattr("dqshell.history.history._LARGE_STEP", 4)
-    patch.setattr("dqshell.history.moment._MOST_KEPT", 20)
+    patch.setattr("dqshell.history.history._LARGE_STEP_CHANGES", 4)
+    patch.setattr("dqshell.history.moment._MAX_DIRTY_PAGES", 20)
 
 
 @pytest.mark.slow

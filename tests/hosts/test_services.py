@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.applications.services import GRACE_SECONDS, lxd_service
+from dqshell.applications.services import STOP_GRACE_SECONDS, lxd_service
 from tests.hosts.applications import Incus, Lxd
 from tests.hosts.failures import freeze_node
 from tests.hosts.machines import Host, Rack, power_on, wait_for
@@ -36,7 +36,7 @@ def test_they_end_soon_and_leave_the_instances_running(rack: Rack, kind: type[In
 
     def run(command: str, leaves_daemon: bool) -> None:
         earlier = daemon()
-        own.run(f"sudo {command}", seconds=GRACE_SECONDS + 20)
+        own.run(f"sudo {command}", seconds=STOP_GRACE_SECONDS + 20)
         wait_for(lambda: bool(daemon()) == leaves_daemon and daemon() != earlier, "the effect", 10)
         assert container_process(own) == container
 

@@ -52,7 +52,7 @@ class File(Kubernetes):
 @pytest.fixture(autouse=True)
 def no_controllers(monkeypatch: pytest.MonkeyPatch) -> None:
     """No controller runs here that a command could wait for. tests/peers has real ones."""
-    monkeypatch.setattr(second_look, "SECONDS", 0.0)
+    monkeypatch.setattr(second_look, "REACTION_WAIT_SECONDS", 0.0)
 
 
 @pytest.fixture

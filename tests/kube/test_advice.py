@@ -59,7 +59,7 @@ def undeleting(table, obj):
     ],
 )
 def test_health_and_every_plan_name_the_claims_that_are_being_deleted(present, problems, warnings, monkeypatch):
-    monkeypatch.setattr(ending_claims, "_PAGE", 2)
+    monkeypatch.setattr(ending_claims, "_KEYS_PER_QUERY", 2)
     table = table_with(SHOP, claim("a", "a"), claim("b", "b"), *present)
     table.delete(claim("b"))
     found = health_findings(table.kine.query, None)
@@ -141,7 +141,7 @@ def test_nothing_refers_to_an_owned_workload_until_the_collector_has_seen_it(col
 
 def test_an_interrupt_names_the_objects_that_lack_their_owners(collected, monkeypatch):
     def interrupt(seconds):
-        if seconds == second_look.SECONDS:  # not a pause between two statements
+        if seconds == second_look.REACTION_WAIT_SECONDS:  # not a pause between two statements
             raise Cancelled
 
     monkeypatch.setattr("dqshell.system.clock.sleep", interrupt)

@@ -99,7 +99,7 @@ def while_it_waits(monkeypatch):
         waiting = list(actions)
 
         def sleep(seconds):
-            if waiting and seconds == second_look.SECONDS:  # not a pause between two statements
+            if waiting and seconds == second_look.REACTION_WAIT_SECONDS:  # not a pause between two statements
                 waiting.pop(0)()
 
         monkeypatch.setattr("dqshell.system.clock.sleep", sleep)

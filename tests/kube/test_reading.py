@@ -53,8 +53,8 @@ def test_get_shows_the_newest_row_of_each_living_key(live: Running) -> None:
 
 
 def test_no_key_is_lost_between_two_queries(file: File, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kine, "_ROWS", 3)
-    monkeypatch.setattr(kine, "_FETCHED", 2)
+    monkeypatch.setattr(kine, "_ROWS_PER_QUERY", 3)
+    monkeypatch.setattr(kine, "_FETCHED_ROWS", 2)
     for version in range(11):
         file.put(*[_map(f"shop/m{number:02}", v=str(version)) for number in range(20) if version <= number * 7 % 11])
     found = {one["metadata"]["name"]: int(one["data"]["v"]) for one in file.json("get")["items"]}

@@ -92,7 +92,7 @@ def test_a_namespace_that_waits_for_a_finalizer_is_judged_as_of_the_last_lease(f
 
 
 def test_finished_pods_are_counted_by_their_phase_alone(file: File, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(verdict, "_MANY_FINISHED", 30)
+    monkeypatch.setattr(verdict, "_NOTABLE_FINISHED_PODS", 30)
     misleading = {"labels": {"Failed": "Succeeded"}}
     for number, phase in enumerate(["Running", "Succeeded", "Pending", "Failed", "Unknown"] * 14):
         padding = {"nodeName": "n" * (20 - len(phase))}  # so that all have the same length
@@ -104,7 +104,7 @@ def test_finished_pods_are_counted_by_their_phase_alone(file: File, monkeypatch:
 
 
 def test_many_events_or_other_objects(file: File, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(verdict, "_MANY_OBJECTS", 6)
+    monkeypatch.setattr(verdict, "_NOTABLE_OBJECTS_PER_RESOURCE", 6)
     for number in range(6):
         assert _is_quiet(file)
         file.put(thing("Event", f"n{number}/e", reason="BackOff"), thing("ConfigMap", f"shop/m{number}"))
@@ -112,7 +112,7 @@ def test_many_events_or_other_objects(file: File, monkeypatch: pytest.MonkeyPatc
 
 
 def test_clear_text_after_encryption_was_switched_on(live: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(contents, "_PAGE", 2)
+    monkeypatch.setattr(contents, "_ROWS_PER_QUERY", 2)
     first, second = (f"/registry/secrets/shop/{name}" for name in "ab")
     for name in (first, second, first):
         live.write(name, encode(SECRET))

@@ -193,7 +193,7 @@ def test_an_archive_is_read_further_back_until_it_has_the_deletion(
     fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node, archive = fresh_cluster(1, STEADY_LATENCY_MS), str(tmp_path / "archive")
-    monkeypatch.setattr(write, "_RECENT", 2)
+    monkeypatch.setattr(write, "_RECENT_ARCHIVE_ENTRIES", 2)
     with Session(node.addresses, "k8s", create=True) as session:
         live = Running(session)
         live.put(SHOP, _map("shop/a"))

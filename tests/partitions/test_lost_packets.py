@@ -57,7 +57,7 @@ def one(new_site: NewSite) -> Site:
 @pytest.fixture
 def trusting(monkeypatch: pytest.MonkeyPatch) -> None:
     """Sessions send statements without a question first, however long it takes to begin a fault."""
-    monkeypatch.setattr(state, "_IDLE", SOON)
+    monkeypatch.setattr(state, "_CHECK_AFTER_IDLE_SECONDS", SOON)
     monkeypatch.setattr(DeclaredTypes, "prepare", lambda _self, _connection, _statement, behind, _is_open: behind)
     monkeypatch.setattr(Counters, "prepare", lambda _self, _connection, _statement, behind: behind)
 

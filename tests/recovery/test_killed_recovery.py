@@ -30,7 +30,7 @@ UNDO = ("recover", "--undo", "--yes")
 def home(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The data of one of three members of LXD, whose last entry is 3."""
     if request.param == "in steps":
-        monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
+        monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)  # no such flag
     monkeypatch.setattr(os, "fsync", lambda _: None)  # a kill loses nothing that was written
     monkeypatch.setenv("TMPDIR", str(tmp_path))  # a kill may leave an empty temporary file
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))

@@ -98,7 +98,7 @@ def test_an_undo_that_fails_says_which_directory_is_where(
     home: Path, monkeypatch: pytest.MonkeyPatch, *, in_steps: bool
 ) -> None:
     if in_steps:
-        monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
+        monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)  # no such flag
     seen = set()
     for number in range(1, 8 if in_steps else 5):  # each rename, and each sync
         data = populated(home.with_name(f"data{number}"))
@@ -140,7 +140,7 @@ def test_a_recovery_that_fails_at_the_last_rename_says_where_the_old_directory_i
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rename = os.rename
-    monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)
+    monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)
     monkeypatch.setattr(os, "rename", lambda old, new: fail() if old.endswith(".aside") else rename(old, new))
     with pytest.raises(Error) as failed:
         recover(home)
@@ -154,7 +154,7 @@ def test_a_directory_that_has_lost_its_name_is_not_called_unchanged(
 ) -> None:
     rename, before = os.rename, recover(home)
     with monkeypatch.context() as patch:
-        patch.setattr(recover_directory, "_EXCHANGE", 1 << 20)
+        patch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)
         patch.setattr(os, "rename", lambda old, new: fail() if new == str(home) else rename(old, new))
         with pytest.raises(Error, match=f"has the name {before}.aside now"):
             undo(str(home), before)
@@ -235,7 +235,7 @@ def test_whatever_happens_it_is_the_old_directory_or_the_new_one(home: Path, eve
 
 
 def test_a_file_system_that_cannot_exchange_names(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
+    monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)  # no such flag
     before = recover(home)
     assert (state(home), state(Path(before))) == ("new", "old")
     undo(str(home), before)
@@ -246,7 +246,7 @@ def test_a_file_system_that_cannot_exchange_names(home: Path, monkeypatch: pytes
 def test_killed_between_two_renames_the_old_directory_gets_its_name_back(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)
+    monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)
     number = 0
     while home.exists():
         number += 1

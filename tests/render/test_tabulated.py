@@ -61,13 +61,13 @@ def test_what_is_too_much_is_refused_and_nothing_of_it_shown(monkeypatch: pytest
     written: list[str] = []
     renderer = open_renderer(Settings("grid"), written.append)
     renderer.columns(["a"])
-    renderer.rows([(1,)] * tabulated.MOST_ROWS)
+    renderer.rows([(1,)] * tabulated.MAX_RESULT_ROWS)
     with pytest.raises(InterfaceError, match=r"10,000 rows.*not shown") as caught:
         renderer.rows([(1,)])
     assert "streams" in caught.value.advice
     renderer.finish()
     assert written == []
-    monkeypatch.setattr(tabulated, "MOST_CHARACTERS", 100)
+    monkeypatch.setattr(tabulated, "MAX_RESULT_CHARACTERS", 100)
     with pytest.raises(InterfaceError, match="100 characters"):
         render("grid", ["a"], [("x" * 101,)])
 

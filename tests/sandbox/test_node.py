@@ -42,20 +42,20 @@ def test_a_node_is_ready_and_stops_when_asked(
 
 def test_a_library_that_is_missing_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0, DQSHELL_LIBDQLITE="/nonexistent")
-    assert code == node.NO_LIBRARY
+    assert code == node.EXIT_NO_LIBRARY
     assert said.startswith("error: /nonexistent cannot be loaded")
 
 
 def test_a_port_that_is_taken_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     with socket.create_server(("127.0.0.1", free_port)):
         code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0)
-    assert code == node.PORT_TAKEN
+    assert code == node.EXIT_PORT_TAKEN
     assert said == f"error: 127.0.0.1:{free_port} cannot be used: Address already in use\n"
 
 
 def test_a_directory_that_is_missing_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path / "none", 0, 0)
-    assert code == node.NO_DIRECTORY
+    assert code == node.EXIT_NO_DIRECTORY
     assert said == f"error: {tmp_path}/none cannot be used: No such file or directory\n"
 
 
@@ -63,13 +63,13 @@ def test_a_directory_that_is_missing_is_named(tmp_path: Path, free_port: int, la
 def test_a_directory_that_is_not_writable_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     tmp_path.chmod(0o500)
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0)
-    assert code == node.NO_DIRECTORY
+    assert code == node.EXIT_NO_DIRECTORY
     assert said == f"error: {tmp_path} is not writable\n"
 
 
 def test_wrong_arguments_are_answered_with_the_usage(launcher: list[str]) -> None:
     code, said = run(launcher, 1, NOBODY)
-    assert code == node.USAGE
+    assert code == node.EXIT_USAGE
     assert "ID ADDRESS DIRECTORY" in said
 
 

@@ -9,7 +9,7 @@ import threading
 from typing import TYPE_CHECKING, Any
 
 from dqshell.errors import Outcome
-from dqshell.system.progress import PREPARING
+from dqshell.system.progress import FIRST_BYTE_WAIT_SECONDS
 from tests.cli.program import command, surroundings
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 # Patient enough for an election, and quick to notice a node that is frozen.
 LIMITS = ("--timeout", "1", "--wait", "15")
-HANGS = PREPARING + 60.0  # seconds after which a run is taken for one that never ends
+HANGS = FIRST_BYTE_WAIT_SECONDS + 60.0  # seconds after which a run is taken for one that never ends
 
 _SIGNALS = (None, None, None, signal.SIGINT, signal.SIGTERM)
 

@@ -103,9 +103,9 @@ def test_what_is_said_and_what_is_true_are_the_same_as_one_by_one(
     found = []
     for one_by_one in (True, False):
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr("dqshell.sql.batches._WORTH_JOINING", 0)
+            patch.setattr("dqshell.sql.batches._MIN_INSERTS_TO_JOIN", 0)
             if one_by_one:
-                patch.setattr("dqshell.sql.batches._LEAST", 1000)
+                patch.setattr("dqshell.sql.batches._MIN_BATCH_STATEMENTS", 1000)
             shell = run(cluster, "batches", script, keep_going=keep_going and not whole, whole=whole)
         said_so = said(shell.interpreter.console.environment.stdout), shell.errors, shell.interpreter.exit_code
         tables = [rows(cluster, "batches", f"SELECT * FROM {table} ORDER BY 1, 2") for table in ("t", '"a b"')]

@@ -108,7 +108,7 @@ def test_the_question_says_how_many_rows(session: Session, monkeypatch: pytest.M
     assert question('ALTER TABLE users DROP "a"', session) == Facts("drops the column 'a'", "'users'", "3 rows")
     assert question("REPLACE INTO users SELECT * FROM empty", session) == Facts("may overwrite", "'users'", "3 rows")
     assert question("DROP INDEX i", session) == "this drops the index 'i'"
-    monkeypatch.setattr(destructive, "_COUNTED", 2)
+    monkeypatch.setattr(destructive, "_MAX_COUNTED_ROWS", 2)
     assert question("DELETE FROM users", session) == "this empties 'users', more than 2 rows"
 
 

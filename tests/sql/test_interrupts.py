@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.driver.bulk.insert import ROWS
+from dqshell.driver.bulk.insert import MAX_BATCH_ROWS
 from dqshell.errors import Cancelled, ExitCode, Interrupted
 from dqshell.output.progress import ProgressLine
 from tests.facts import Facts
@@ -87,7 +87,7 @@ def test_an_interrupt_among_what_is_passed_over_changes_nothing_about_where_to_g
 def test_behind_an_import_that_was_interrupted_a_script_goes_on_after_the_rest_of_that(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (tmp_path / "f").write_text("1\n" * (ROWS + 1))
+    (tmp_path / "f").write_text("1\n" * (MAX_BATCH_ROWS + 1))
     with Session(cluster.addresses, database) as session:
         run, begun = session.run, count(1)
 
@@ -99,7 +99,7 @@ def test_behind_an_import_that_was_interrupted_a_script_goes_on_after_the_rest_o
         monkeypatch.setattr(session, "run", interrupted)
         shell = Shell(Interpreter(session, console(), in_script=True))
         shell.run(f"CREATE TABLE t (n);\n.import {tmp_path}/f t\nINSERT INTO t VALUES ('behind');\n")
-    assert shell.errors == Facts(f"--skip {ROWS}", "--resume-from 3")
+    assert shell.errors == Facts(f"--skip {MAX_BATCH_ROWS}", "--resume-from 3")
 
 
 def test_an_interrupt_that_comes_too_late_makes_no_success_of_an_import_that_left_rows_out(

@@ -171,7 +171,8 @@ def turns(monkeypatch):
     sides = []
     pass_on = Wire._pass
     monkeypatch.setattr(Wire, "_pass", lambda wire, data, side: sides.append(side) or pass_on(wire, data, side))
-    monkeypatch.setattr(state, "_IDLE", inf)  # the check after a pause belongs to the statement itself
+    # The check after a pause belongs to the statement itself.
+    monkeypatch.setattr(state, "_CHECK_AFTER_IDLE_SECONDS", inf)
     return sides
 
 

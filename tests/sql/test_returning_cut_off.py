@@ -43,7 +43,7 @@ def test_an_interrupt_resumes_after_it(words, rest, mode):
 
 @pytest.mark.parametrize(("begin", "outcome", "rows"), [("", "applied", 3), ("BEGIN;\n", None, 0)])
 def test_a_format_that_refuses_the_rows(words, monkeypatch, begin, outcome, rows):
-    monkeypatch.setattr("dqshell.render.tabulated.MOST_ROWS", 2)
+    monkeypatch.setattr("dqshell.render.tabulated.MAX_RESULT_ROWS", 2)
     done = within("-f", "psql", *words, stdin=begin + WRITE.format(3, "i"))
     error = json.loads(done.first)
     assert (done.code, error["outcome"]) == (1, outcome)

@@ -126,7 +126,7 @@ def script_on_nodes(cluster: Sandbox, database: str, lines: list[str]) -> tuple[
 def test_statements_that_go_together_do_what_single_ones_do(
     cluster: Sandbox, database: str, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("dqshell.sql.batches._WORTH_JOINING", 0)
+    monkeypatch.setattr("dqshell.sql.batches._MIN_INSERTS_TO_JOIN", 0)
     dice = Random(seed)
     for _ in range(40):
         lines = random_script(dice)
@@ -135,7 +135,7 @@ def test_statements_that_go_together_do_what_single_ones_do(
         expected = script_on_sqlite(lines)
         assert script_on_nodes(cluster, database, lines) in (expected, None), lines
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr("dqshell.sql.batches._LEAST", 1000)
+            patch.setattr("dqshell.sql.batches._MIN_BATCH_STATEMENTS", 1000)
             assert script_on_nodes(cluster, database, lines) == expected, lines
 
 

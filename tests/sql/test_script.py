@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from dqshell.sql import script_file
 from dqshell.sql.script import DotCommand, Script, is_complete
-from dqshell.sql.script_file import PIECE, pieces
+from dqshell.sql.script_file import PIECE_BYTES, pieces
 from dqshell.sqltext.splitter import IncompleteStatement, UnreadableScript
 from tests.facts import Facts
 
@@ -138,7 +138,7 @@ def test_items_do_not_depend_on_what_is_read_at_once(lines: list[str], at_once: 
     data = "".join(lines).encode()
     with pytest.MonkeyPatch.context() as patch:
         expected = [(item.line, item.text, type(item)) for item in every_item(data.splitlines(keepends=True))]
-        patch.setattr(script_file, "PIECE", piece + 4)
+        patch.setattr(script_file, "PIECE_BYTES", piece + 4)
         try:
             found = [(item.line, item.text, type(item)) for item in every_item(pieces(Drip(data, at_once)))]
         except UnreadableScript:  # a command that is too long for this piece
@@ -189,12 +189,12 @@ def test_a_file_comes_in_whole_lines_however_it_is_read(parts: list[bytes], at_o
 
 @pytest.mark.parametrize("before", range(5))
 def test_a_very_long_line_comes_in_pieces_that_cut_no_character(before: int) -> None:
-    data = b"x" * before + "😀é".encode() * (PIECE // 2) + b"\nend"
+    data = b"x" * before + "😀é".encode() * (PIECE_BYTES // 2) + b"\nend"
     found = list(pieces(BytesIO(data)))
     assert b"".join(found) == data
     assert found[-2].endswith(b"\n")
     assert len(found) == 5
-    assert max(map(len, found)) < PIECE + 20_000
+    assert max(map(len, found)) < PIECE_BYTES + 20_000
     for piece in found:
         piece.decode()
 
@@ -215,7 +215,7 @@ def test_lines_are_handed_on_as_soon_as_they_are_there() -> None:
 
 @pytest.mark.parametrize("letter", ["x", "€"])
 def test_a_command_that_is_too_long_does_not_end_in_sql(letter: str) -> None:
-    data = f" .print {letter * script_file.PIECE}; DROP TABLE t;\n".encode()
+    data = f" .print {letter * script_file.PIECE_BYTES}; DROP TABLE t;\n".encode()
     with pytest.raises(UnreadableScript):
         list(every_item(pieces(BytesIO(data))))
 

@@ -46,6 +46,6 @@ def test_the_first_line_end_tells_a_script_of_an_old_mac(end: str) -> None:
 
 
 def test_such_a_script_is_refused_if_it_is_too_large_to_convert(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.sql.script_file._LARGEST_OF_MACS", 50)
+    monkeypatch.setattr("dqshell.sql.script_file._MAX_CR_ONLY_FILE_BYTES", 50)
     with pytest.raises(InterfaceError, match="carriage returns"):
         converted(MAC.encode(), 10)

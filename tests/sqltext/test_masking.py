@@ -39,7 +39,7 @@ def test_literals_are_masked_and_names_stay(sql: str, expected: str) -> None:
 
 def test_a_long_statement_is_cut_and_shows_no_value_at_the_cut(monkeypatch: pytest.MonkeyPatch) -> None:
     for most in range(8, 14):
-        monkeypatch.setattr("dqshell.sqltext.masking._MOST_TOKENS", most)
+        monkeypatch.setattr("dqshell.sqltext.masking._MAX_TOKENS", most)
         shown = masked_sql("INSERT INTO t VALUES " + "(secret)," * 99)
         assert shown.endswith(" more characters>")
         assert "secret" not in shown + masked_sql("SELECT 'James' secret" + ", 1" * 99 + "'")

@@ -45,7 +45,7 @@ def test_the_file_has_no_name_and_is_closed_when_it_is_empty(tmp_path: Path, mon
 
 
 def test_what_does_not_fit_is_refused_whole(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(backlog, "LIMIT", 5)
+    monkeypatch.setattr(backlog, "MAX_FILE_BYTES", 5)
     queue = Backlog()
     queue.append(b"abc")
     with pytest.raises(OSError, match="limit"):
@@ -71,7 +71,7 @@ def test_a_pressed_writer_does_not_wait_for_its_reader() -> None:
 
 
 def test_a_pressed_writer_waits_beyond_the_limit_and_loses_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(backlog, "LIMIT", 50_000)
+    monkeypatch.setattr(backlog, "MAX_FILE_BYTES", 50_000)
     data = random.Random(3).randbytes(1 << 20)
     reading, writing = os.pipe()
     with open(reading, "rb", buffering=0) as reader, ThreadPoolExecutor() as threads:

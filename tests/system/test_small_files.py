@@ -21,7 +21,7 @@ QUICKLY = 5.0  # seconds, on a busy machine
 
 def test_a_small_file_is_read_whole(tmp_path: Path) -> None:
     path = tmp_path / "file"
-    path.write_bytes(b"x" * small_files.LIMIT)
+    path.write_bytes(b"x" * small_files.MAX_FILE_BYTES)
     assert small_files.read(path) == path.read_bytes()
     assert small_files.read("/dev/null") == b""
 

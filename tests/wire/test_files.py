@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.errors import RemoteProtocolError
-from dqshell.wire.files import MAX_NAME, FileEnd, FilesDecoder, FileStart
+from dqshell.wire.files import MAX_NAME_BYTES, FileEnd, FilesDecoder, FileStart
 from dqshell.wire.framing import FilesStart, FrameReader
 from dqshell.wire.messages import File, Files, encode
 from tests.wire import recorded
@@ -101,7 +101,7 @@ def test_content_need_not_fill_whole_words() -> None:
         (b"\1" + bytes(7) + b"a" + bytes(7) + b"\xff" * 8 + bytes(8), "longer than the message"),
         (b"\xff" * 8 + b"a" + bytes(15), "ends too early"),
         (bytes(16), "something follows"),
-        (b"\1" + bytes(7) + b"a" * (MAX_NAME + 8), "a name has no end"),
+        (b"\1" + bytes(7) + b"a" * (MAX_NAME_BYTES + 8), "a name has no end"),
     ],
 )
 def test_files_that_do_not_fit_the_message_are_malformed(body: bytes, complaint: str) -> None:

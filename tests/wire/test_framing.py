@@ -10,8 +10,8 @@ from dqshell.wire.framing import (
     FAILURE,
     FILES,
     HANDSHAKE,
-    MAX_LARGE,
-    MAX_SMALL,
+    MAX_LARGE_BODY_BYTES,
+    MAX_SMALL_BODY_BYTES,
     METADATA,
     ROWS,
     SERVERS,
@@ -129,7 +129,13 @@ def test_the_handshake_is_the_version() -> None:
 
 @pytest.mark.parametrize(
     ("kind", "most"),
-    [(ROWS, MAX_LARGE), (FAILURE, MAX_LARGE), (SERVERS, MAX_SMALL), (WELCOME, MAX_SMALL), (METADATA, MAX_SMALL)],
+    [
+        (ROWS, MAX_LARGE_BODY_BYTES),
+        (FAILURE, MAX_LARGE_BODY_BYTES),
+        (SERVERS, MAX_SMALL_BODY_BYTES),
+        (WELCOME, MAX_SMALL_BODY_BYTES),
+        (METADATA, MAX_SMALL_BODY_BYTES),
+    ],
 )
 def test_a_length_beyond_the_limit_is_rejected_before_the_body_comes(kind: int, most: int) -> None:
     reader = FrameReader()

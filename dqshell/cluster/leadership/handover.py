@@ -33,11 +33,11 @@ from .old_leader import Handing, Withheld, preparing, report_kept_writes, report
 
 _log = Logger(__name__)
 
-_POLL = 0.002  # seconds between two questions to the same node
-_STEP = 1.0  # seconds for a node to answer one of them
-_SETTLED = 0.3  # seconds after which an unchanged answer is final
-_ELECTED = 3.0  # seconds in which the leadership may still move after a failed request
-_INFORMED = 2.0  # seconds for the new leader to learn the members
+_POLL_SECONDS = 0.002  # seconds between two questions to the same node
+_NODE_ANSWER_SECONDS = 1.0
+_SETTLED_AFTER_SECONDS = 0.3  # seconds after which an unchanged answer is final
+_LATE_ELECTION_SECONDS = 3.0  # seconds in which the leadership may still move after a failed request
+_LEARN_MEMBERS_SECONDS = 2.0  # seconds for the new leader to learn the members
 _NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
 
 
@@ -143,11 +143,11 @@ def _wait_until_informed(address: str, members: list[ServerInfo], target: Target
     If it takes the leadership while it stores a change of them, it leads without that change, although the other nodes
     have it, permanently (libraft before 0.18, appendFollowerCb).
     """
-    deadline = Deadline(min(target.patience, _INFORMED))
+    deadline = Deadline(min(target.patience, _LEARN_MEMBERS_SECONDS))
     try:
         with borrow(target.network, address, Connection.cluster, deadline.seconds) as (connection, first_list):
             listed = first_list
-            while listed != members and deadline.pause(_POLL):
+            while listed != members and deadline.pause(_POLL_SECONDS):
                 listed = connection.cluster()
     except Error:
         pass  # the request itself will show any other problem
@@ -165,12 +165,12 @@ def _wait_until_it_leads(
     is_denied = isinstance(refusal, AdministrationFailed)
     end = deadline
     if refusal is not None:
-        end = Deadline(min(target.patience, _ELECTED))
+        end = Deadline(min(target.patience, _LATE_ELECTION_SECONDS))
     leader = ""
     since = 0.0  # the seconds after which `leader` was first seen to lead
     observer = Observer(target, Listener())
     while True:
-        view = observer.glance(_STEP, once_led())
+        view = observer.glance(_NODE_ANSWER_SECONDS, once_led())
         now = view.leader.address if view.leader else ""
         if now != leader:
             leader = now
@@ -178,9 +178,9 @@ def _wait_until_it_leads(
         gap = since * 1000
         if view.leader_is_confirmed and leader == wanted:
             return gap
-        if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED and not is_denied:
+        if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED_AFTER_SECONDS and not is_denied:
             raise _went_elsewhere(plan, leader, gap)
-        if not end.pause(_POLL):
+        if not end.pause(_POLL_SECONDS):
             raise _did_not_arrive(plan, view, target.patience, refusal)
 
 

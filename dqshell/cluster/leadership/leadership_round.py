@@ -36,11 +36,11 @@ _log = Logger(__name__)
 # Seconds between two transfers. In the short rest, waiting writers get their turn. The long one is for clusters whose
 # nodes are restarted: a follower may lose its first answers to a new leader on a connection from before a restart. It
 # gets another chance with each heartbeat, twice a second, and until then a transfer to it would stop the writes.
-SHORT_REST = 0.25
-LONG_REST = 2.0
+SHORT_REST_SECONDS = 0.25
+LONG_REST_SECONDS = 2.0
 
-_PROMPT = 50.0  # milliseconds; a transfer takes a few, and an election comes after thousands
-_SLOW = 500.0  # milliseconds that a transfer may take on a busy machine
+_QUICK_TRANSFER_MS = 50.0  # a transfer takes a few, and an election comes after thousands
+_SLOW_TRANSFER_MS = 500.0  # milliseconds that a transfer may take on a busy machine
 
 
 class LeadershipRound:
@@ -58,7 +58,7 @@ class LeadershipRound:
         target: Target,
         listener: Listener,
         policy: Policy,
-        rest: float = SHORT_REST,
+        rest: float = SHORT_REST_SECONDS,
         leaving: str = "",
     ) -> None:
         self.findings = findings
@@ -196,7 +196,7 @@ class LeadershipRound:
         first = self.findings.leaders[0]
         delay = self._delay_of_last_transfer()
         # A node that has passed an earlier check was in order until moments ago, or the others would not name it.
-        if delay < _PROMPT or (delay < _SLOW and first in self._checked_before):
+        if delay < _QUICK_TRANSFER_MS or (delay < _SLOW_TRANSFER_MS and first in self._checked_before):
             return
         try:
             with borrow(self._target.network, first, Connection.leader) as (connection, _):
@@ -204,7 +204,7 @@ class LeadershipRound:
         except Error as error:
             self.findings.failed[first] = StoppedAnswering(error.message)
         else:
-            if must_not_return and delay < _SLOW:
+            if must_not_return and delay < _SLOW_TRANSFER_MS:
                 return  # it gets no second chance, so a busy machine must not be enough to fail it
             if must_not_return:
                 reason = "it did not hand over promptly, and on dqlite 1.18.2 must not lead again so soon"

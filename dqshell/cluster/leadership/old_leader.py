@@ -29,7 +29,7 @@ from ..planning.known_databases import all_known_databases
 from ..planning.policy import Policy
 from ..status.node import View
 from .transfer_guards import (
-    WRITERS,
+    WRITERS_WAIT_SECONDS,
     Lock,
     ask_for_lock,
     between_writes,
@@ -38,7 +38,7 @@ from .transfer_guards import (
     must_not_lead_again,
 )
 
-_QUIET = 1.0  # seconds without a commit, after which a database counts as quiet
+_QUIET_DATABASE_SECONDS = 1.0  # seconds without a commit, after which a database counts as quiet
 _TRY_LATER = "The check is possible when that has ended."
 
 
@@ -136,8 +136,8 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> Handing:
     versions = {}
     if len(opened) > 1:
         versions = {database: data_version(connection) for database, connection in opened.items()}
-        Deadline(_QUIET).pause(_QUIET)
-    deadline = Deadline(WRITERS)
+        Deadline(_QUIET_DATABASE_SECONDS).pause(_QUIET_DATABASE_SECONDS)
+    deadline = Deadline(WRITERS_WAIT_SECONDS)
     locked: list[Connection] = []
     for database, connection in opened.items():
         if ask_for_lock(connection, deadline.left) is not Lock.TAKEN:

@@ -36,7 +36,7 @@ from ..planning.policy import Policy
 from ..status.findings import CHECK_THE_NETWORK, Findings
 from ..status.quorum import Member, majority
 from ..status.target import Target
-from .leadership_round import LONG_REST, SHORT_REST, LeadershipRound
+from .leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS, LeadershipRound
 from .old_leader import Withheld
 
 _log = Logger(__name__)
@@ -194,7 +194,7 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
 def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
     findings = step.findings
     is_in_series = step.earlier is not None
-    rest = LONG_REST if is_in_series else SHORT_REST
+    rest = LONG_REST_SECONDS if is_in_series else SHORT_REST_SECONDS
     leadership = LeadershipRound(findings, target, listener, policy, rest, step.node.address)
     leadership.pass_around(lambda: _best_group(step))
     if _has_succeeded(step):

@@ -34,12 +34,13 @@ from .transfer_guards import is_stuck, must_not_lead_again
 
 _log = Logger(__name__)
 
-_ATTEMPTS = 5
-_LOCKED = 15.0  # seconds that a new leader may keep all writers waiting, even with a --wait that is meant for a reboot
+_MAX_ATTEMPTS = 5
+# Seconds that a new leader may keep all writers waiting, even with a --wait that is meant for a reboot.
+_MAX_LOCKED_SECONDS = 15.0
 
 # Why an attempt may fail, apart from LeaderElsewhere.
 _NODE_UNFIT = (AdministrationFailed, Refused)  # the chosen node cannot take over
-_OVERTAKEN = (NotLeader, MembershipChanging, Unavailable)  # something else has happened to the leader first
+_LEADER_CHANGED_ERRORS = (NotLeader, MembershipChanging, Unavailable)  # something else has happened to the leader first
 
 
 def plan(
@@ -175,7 +176,7 @@ class _Move:
         network = self._target.network
         databases = known_databases(self._plan.view, network, self._policy)
         leader = self._try_until_moved()
-        if is_stuck(leader, databases, network, self._listener, min(self._target.wait, _LOCKED)):
+        if is_stuck(leader, databases, network, self._listener, min(self._target.wait, _MAX_LOCKED_SECONDS)):
             return self._move_on_from(leader), None
         known = [gap for gap in self._gaps if gap is not None]
         if len(known) < len(self._gaps):
@@ -184,7 +185,7 @@ class _Move:
 
     def _try_until_moved(self) -> str:
         plan = self._plan
-        for attempt in range(1, _ATTEMPTS + 1):
+        for attempt in range(1, _MAX_ATTEMPTS + 1):
             problem = self._attempt(plan)
             if problem is None:
                 return plan.next_leader.address
@@ -201,7 +202,7 @@ class _Move:
             if self._anywhere and view.leader.address != plan.leader.address:
                 return view.leader.address
             next_leader = self._next_to_try(view)
-            if next_leader is None or attempt == _ATTEMPTS:
+            if next_leader is None or attempt == _MAX_ATTEMPTS:
                 break
             self._report_retry(problem, next_leader)
             plan = TransferPlan(view, view.leader, next_leader, may_stay=plan.may_stay)
@@ -226,7 +227,7 @@ class _Move:
             self._gaps.append(None)
             self._unfit.add(plan.next_leader.id or 0)
             return error
-        except _OVERTAKEN as error:
+        except _LEADER_CHANGED_ERRORS as error:
             self._gaps.append(None)
             return error
         return None
@@ -251,7 +252,7 @@ class _Move:
 
     def _report_retry(self, problem: Error, next_leader: Node) -> None:
         what = problem.message
-        if problem.node and isinstance(problem, _OVERTAKEN):
+        if problem.node and isinstance(problem, _LEADER_CHANGED_ERRORS):
             what = f"{problem.node}: {what}"
         next_step = f"trying {next_leader.address}" if self._anywhere else "trying again"
         self._listener.notice(f"{what}; {next_step}")

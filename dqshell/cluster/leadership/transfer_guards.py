@@ -23,8 +23,8 @@ from ..planning.policy import Policy
 from ..status.kept_connections import borrow
 from ..status.node import View
 
-_CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
-WRITERS = 5.0  # seconds for running write transactions to end
+_CLOSED_CONNECTIONS_LIMIT = 2  # that a new leader must close in a row, before that counts against it
+WRITERS_WAIT_SECONDS = 5.0  # seconds for running write transactions to end
 
 
 class Lock(Enum):
@@ -74,9 +74,11 @@ def between_writes(leader: str, database: str, network: Network, listener: Liste
             with suppress(DatabaseError):
                 connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
                 connection.open(database)
-                lock = ask_for_lock(connection, WRITERS)
+                lock = ask_for_lock(connection, WRITERS_WAIT_SECONDS)
                 if lock is not Lock.TAKEN:
-                    listener.notice(f"a write transaction in {database!r} has not ended within {WRITERS:g} s")
+                    listener.notice(
+                        f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s"
+                    )
         yield lock is Lock.BLOCKED
 
 
@@ -120,7 +122,7 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
     if not databases:
         listener.notice(f"not checked: whether {leader} serves clients, because no database is known to exist")
         return False
-    for _ in range(_CONNECTIONS):
+    for _ in range(_CLOSED_CONNECTIONS_LIMIT):
         try:
             if release.may(KEEPS_TRANSACTIONS):
                 has_failed = any(_stays_locked(leader, database, network, wait) for database in databases)

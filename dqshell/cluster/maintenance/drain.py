@@ -17,7 +17,7 @@ from ...wording import ago
 from ..membership.administrator import Administrator
 from ..planning import drain_records
 from ..planning.approval import Lapsed
-from ..planning.differences import OF_ANSWERING, Change
+from ..planning.differences import REACHABILITY_CHANGES, Change
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
@@ -26,7 +26,7 @@ from ..status.quorum import Member, Standing
 
 _log = Logger(__name__)
 
-_SHUTDOWN = 900.0  # seconds that a machine may take to stop its workloads, after it was told to reboot
+_MAX_SHUTDOWN_SECONDS = 900.0  # seconds that a machine may take to stop its workloads, after it was told to reboot
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ def _changes_since_last_step(admin: Administrator, plan: Plan) -> list[str]:
     """A proof holds only for the voters for which it was made, and a drained node must not lead."""
     approval = admin.approval_of(plan)
     try:
-        approval.check(admin.view, ignored=(*OF_ANSWERING, Change.DRAINED))
+        approval.check(admin.view, ignored=(*REACHABILITY_CHANGES, Change.DRAINED))
     except Lapsed as error:
         return list(map(str, approval.lapsed_by)) or [error.reason]
     return []
@@ -156,7 +156,7 @@ def perhaps_shutting_down(members: Members) -> dict[str, str]:
     found = {}
     for member in members:
         when = drain_records.early_undrain(member, members)
-        if when is not None and time() - when < _SHUTDOWN and member.online and not member.drained:
+        if when is not None and time() - when < _MAX_SHUTDOWN_SECONDS and member.online and not member.drained:
             found[member.address] = (
                 f"{member.address} was undrained {ago(time() - when)}, without having restarted, so it may still be "
                 "shutting down"

@@ -17,12 +17,12 @@ from ...system.deadline import Deadline
 from ...system.shell_command import shell_command
 from ...wording import listed
 from ..membership.administrator import Administrator, still_present
-from ..readiness.application import ROUNDS
+from ..readiness.application import APPLICATION_WAIT_SECONDS
 from ..status import application_members
 from ..status.quorum import Member
 from .drain import perhaps_shutting_down
 
-_POLL = 0.5  # seconds
+_POLL_SECONDS = 0.5
 
 
 def check_the_others(admin: Administrator, node: Member) -> None:
@@ -60,11 +60,11 @@ def _wait_for_heartbeats(admin: Administrator, node: Member) -> None:
 
     After a quick reboot, a member is still online by a heartbeat from before, and offline a few seconds later.
     """
-    deadline = Deadline(max(admin.target.wait, ROUNDS))
+    deadline = Deadline(max(admin.target.wait, APPLICATION_WAIT_SECONDS))
     unheard = {member.address for member in admin.view.members() if member.id != node.id}
     admin.listener.notice("waiting until the other members have answered the application's next heartbeat")
     while unheard:
-        clock.sleep(_POLL)
+        clock.sleep(_POLL_SECONDS)
         waited = deadline.elapsed
         if deadline.has_passed:
             why = f"no heartbeat of {listed(sorted(unheard))} was seen within {waited:.0f} s"

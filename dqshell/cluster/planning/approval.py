@@ -24,7 +24,14 @@ from ...errors import Error, Refused
 from ...wording import joined, listed
 from ..status.node import View
 from ..status.quorum import Member, Standing
-from .differences import OF_ANSWERING, OF_THE_LIST, Change, Difference, differences, signs_of_another_cluster
+from .differences import (
+    MEMBERSHIP_CHANGES,
+    REACHABILITY_CHANGES,
+    Change,
+    Difference,
+    differences,
+    signs_of_another_cluster,
+)
 from .plan import AssignStep, Members, Plan, TransferStep
 
 _CHANGED = "The cluster has changed since this was planned"
@@ -118,7 +125,7 @@ class Approval:
         found = [
             one
             for one in differences(self._expected, _members_of(view))
-            if one.change in (*OF_THE_LIST, Change.DOWN)
+            if one.change in (*MEMBERSHIP_CHANGES, Change.DOWN)
             and (one.was_voter or one.address in self._subjects)
             and not self._is_planned(one)
         ]
@@ -173,7 +180,7 @@ class Approval:
     def _differences(self, members: Members) -> list[Difference]:
         ignored = set(self._scope.ignored)
         if self._is_moving_leadership:
-            ignored |= {*OF_ANSWERING, Change.LEADS}
+            ignored |= {*REACHABILITY_CHANGES, Change.LEADS}
         elif self._force:
             ignored.add(Change.CUT_OFF)  # as after a quorum check that has failed
         found = differences(self._expected, members)

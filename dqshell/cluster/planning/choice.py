@@ -8,8 +8,8 @@ from ...driver import STANDBY, VOTER
 from ..status.quorum import Member
 
 # Milliseconds of a round trip from this machine.
-_NEAR = 5.0  # a smaller difference is noise
-_DISTANT = 20.0  # a node that is this much further away than the nearest voter is at another site
+_LATENCY_NOISE_MS = 5.0  # a smaller difference is noise
+_OTHER_SITE_LATENCY_MS = 20.0  # a node that is this much further away than the nearest voter is at another site
 
 
 def best_leader(
@@ -44,7 +44,7 @@ def possible_leaders(members: Sequence[Member], later: Collection[int] = ()) -> 
 def leader_class(member: Member, members: Sequence[Member]) -> tuple[bool, int, bool]:
     """How well a member suits as the leader; less is better. Only a better class is worth an election."""
     latencies = [one.latency for one in members if one.role == VOTER and one.latency is not None]
-    is_distant = (member.latency or 0.0) > min(latencies, default=0.0) + _DISTANT
+    is_distant = (member.latency or 0.0) > min(latencies, default=0.0) + _OTHER_SITE_LATENCY_MS
     return bool(member.avoided), member.preference, is_distant
 
 
@@ -68,4 +68,4 @@ def substitute(members: Sequence[Member], leaving: Member) -> Member | None:
 
 def _distance(member: Member) -> tuple[float, int]:
     """Nodes at almost the same distance keep a fixed order, so that the next plan chooses the same one."""
-    return (member.latency or 0.0) // _NEAR, member.id
+    return (member.latency or 0.0) // _LATENCY_NOISE_MS, member.id

@@ -25,8 +25,8 @@ class Change(Enum):
     LEADS = auto()
 
 
-OF_THE_LIST = (Change.JOINED, Change.LEFT, Change.REPLACED, Change.ROLE)
-OF_ANSWERING = (Change.DOWN, Change.CUT_OFF, Change.BACK)
+MEMBERSHIP_CHANGES = (Change.JOINED, Change.LEFT, Change.REPLACED, Change.ROLE)
+REACHABILITY_CHANGES = (Change.DOWN, Change.CUT_OFF, Change.BACK)
 
 
 @dataclass(frozen=True)

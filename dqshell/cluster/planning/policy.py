@@ -10,7 +10,7 @@ from ...driver import Listener
 from ...driver.routing.cluster_cache import Databases
 from ..status.naming import SELF, named_by
 from ..status.node import Node, View
-from ..status.quorum import NOT_PREFERRED, Member
+from ..status.quorum import NOT_PREFERRED_RANK, Member
 
 if TYPE_CHECKING:
     from .approval import Approval
@@ -53,7 +53,7 @@ class Policy:
         return [
             member.changed(
                 avoided=self._why_avoided(nodes[member.address], view),
-                preference=places.get(member.address, NOT_PREFERRED),
+                preference=places.get(member.address, NOT_PREFERRED_RANK),
                 is_managed=view.application is not None,
                 keeps_role=view.application is not None and view.application.keeps_role,
             )

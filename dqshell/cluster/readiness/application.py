@@ -15,11 +15,11 @@ from ..status.node import View
 from ..status.observer import Observer
 from ..status.target import Target
 
-# Seconds.
-ROUNDS = 35.0  # for some heartbeats, which come every 10 s, or for go-dqlite to adjust the roles, every 30 s
-_POLL = 0.5
+# For some heartbeats, which come every 10 s, or for go-dqlite to adjust the roles, every 30 s.
+APPLICATION_WAIT_SECONDS = 35.0
+_POLL_SECONDS = 0.5
 
-_VOTERS = 3  # that all applications keep, if they have enough members
+_USUAL_VOTERS = 3  # that all applications keep, if they have enough members
 
 
 def wait_for_heartbeat(address: str, target: Target, listener: Listener) -> None:
@@ -58,7 +58,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
     application = target.network.application
     if application is None or not application.has_heartbeats:
         return
-    observer = _observer(target, listener, max(target.wait, ROUNDS))
+    observer = _observer(target, listener, max(target.wait, APPLICATION_WAIT_SECONDS))
     while True:
         view = observer.look_with_leader()
         waited = observer.countdown.elapsed
@@ -78,7 +78,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             may_pass = unheard or not found.tables  # without tables, the leader has not answered
             if (
                 may_pass
-                and waited < ROUNDS
+                and waited < APPLICATION_WAIT_SECONDS
                 and _keep_waiting(observer, f"waiting for a heartbeat of {application.title}")
             ):
                 continue
@@ -106,15 +106,15 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
     application = target.network.application
     if application is None:
         return
-    observer = _observer(target, listener, ROUNDS)
+    observer = _observer(target, listener, APPLICATION_WAIT_SECONDS)
     while _lacks_voters(observer.look_with_leader()):
         if not _keep_waiting(observer, f"waiting for {application.title} to choose another voter"):
-            listener.warning(f"{application.title} has not chosen another voter within {ROUNDS:g} s")
+            listener.warning(f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s")
             return
 
 
 def _lacks_voters(view: View) -> bool:
-    return len(view.voters) < _VOTERS <= sum(member.online for member in view.members())
+    return len(view.voters) < _USUAL_VOTERS <= sum(member.online for member in view.members())
 
 
 def _observer(target: Target, listener: Listener, seconds: float) -> Observer:
@@ -126,5 +126,5 @@ def _observer(target: Target, listener: Listener, seconds: float) -> Observer:
 def _keep_waiting(observer: Observer, what: str) -> bool:
     if not observer.countdown.keep_waiting(what):
         return False
-    clock.sleep(_POLL)
+    clock.sleep(_POLL_SECONDS)
     return True

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from ...data_directory.damage import Damaged
-from ...data_directory.header import HEADER_SIZE, SCHEMA_VERSION
+from ...data_directory.header import HEADER_SIZE, SCHEMA_VERSION_OFFSET
 from ...data_directory.pages import read_wal
 from ...driver import Listener, Session
 from ...driver.node.crashes import may_ask_another, suspected
@@ -35,16 +35,17 @@ from ...errors import (
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
-from ...system.progress import PREPARING
+from ...system.progress import FIRST_BYTE_WAIT_SECONDS
 from ...wire.files import FileStart
 from ..status.countdown import Countdown
 from ..status.target import Target
 
 _log = Logger(__name__)
 
-_REST = 5  # times the duration of a copy to wait before the next one, because the node makes copies in memory
-_VERSIONS = 1 << 31  # after so many, the schema version begins anew
-_NO_DATABASE = 1002  # dqlite's code
+# Times the duration of a copy to wait before the next one, because the node makes copies in memory.
+_PAUSE_TO_COPY_RATIO = 5
+_SCHEMA_VERSION_MODULUS = 1 << 31  # after so many, the schema version begins anew
+_NO_DATABASE_CODE = 1002  # dqlite's code
 
 
 class NoTestWrite(TimedOut):
@@ -101,15 +102,15 @@ def wait_until_caught_up(
                 f"after {target.patience:g} s {address} has not caught up: {said}",
                 advice="The node keeps catching up by itself; --wait allows more time.",
             )
-        countdown.pause(_REST * took)
+        countdown.pause(_PAUSE_TO_COPY_RATIO * took)
 
 
 def has_version(first_page: bytes, version: int) -> bool:
     """Whether a database has this schema version, or a later one."""
     if len(first_page) < HEADER_SIZE:
         return False
-    found = int.from_bytes(first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4], "big")
-    return (found - version) % _VERSIONS < _VERSIONS // 2
+    found = int.from_bytes(first_page[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4], "big")
+    return (found - version) % _SCHEMA_VERSION_MODULUS < _SCHEMA_VERSION_MODULUS // 2
 
 
 def _make_test_write(database: str, target: Target, listener: Listener) -> tuple[int, Shape]:
@@ -141,13 +142,13 @@ def _first_page(address: str, database: str, shape: Shape, target: Target, deadl
         if identify(connection).may(CRASHES_ON_DUMP) and not shape.has_never_shrunk:
             raise Refused(f"{address} was upgraded meanwhile, or {database!r} may have shrunk", advice="Run it again.")
         # A node that is far away or busy gets at least --timeout, even at the end of --wait.
-        connection.timeout = max(min(deadline.left, PREPARING), target.network.timeout)
+        connection.timeout = max(min(deadline.left, FIRST_BYTE_WAIT_SECONDS), target.network.timeout)
         try:
             return _newest_header(connection.dump(database))
         except Damaged:
             return b""
         except ProgrammingError as error:
-            if error.code != _NO_DATABASE:  # older servers send two empty files instead
+            if error.code != _NO_DATABASE_CODE:  # older servers send two empty files instead
                 raise
             return b""
 

@@ -16,8 +16,8 @@ from .health_findings import HealthFindings
 from .node import Node, View
 from .restart_advice import advise_restart
 
-_MOST_NAMED = 5  # members in one sentence
-_CLOCKS_DIFFER = 2.0  # seconds; a smaller difference may be only the time that the answer took
+_MAX_NAMED_MEMBERS = 5
+_MIN_CLOCK_OFFSET_SECONDS = 2.0  # a smaller difference may be only the time that the answer took
 
 
 @dataclass
@@ -73,7 +73,7 @@ def _named(member: Listed) -> str:
 
 
 def _all_named(members: Sequence[Listed]) -> str:
-    return listed([_named(member) for member in members], _MOST_NAMED)
+    return listed([_named(member) for member in members], _MAX_NAMED_MEMBERS)
 
 
 def _node_of(member: Listed, view: View) -> Node | None:
@@ -247,7 +247,7 @@ def _why_offline(members: Sequence[Listed], found: MemberFindings, view: View) -
     if leader is not None and _sends_no_heartbeats(leader):
         return f"{they_answer}, but {_about_silent_leader(leader, found.application, view)}"
     offset = _latest_heartbeat(members).clock_offset
-    if abs(offset) < _CLOCKS_DIFFER:
+    if abs(offset) < _MIN_CLOCK_OFFSET_SECONDS:
         return (
             f"{they_answer}. A member that has just started is online again with the next heartbeat. If that does not "
             f"happen, look for failed heartbeats in the log of the leader {view.leader.address}"

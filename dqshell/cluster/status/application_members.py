@@ -19,8 +19,8 @@ from ...wire.messages import Open, QuerySql
 from .node import Node, View
 from .target import Target
 
-_STEP = 2.0  # seconds for each step with the leader, if a command can do without the answer
-_RECENT = 10.0  # seconds for which a command relies on the list that it has read
+_STEP_TIMEOUT_SECONDS = 2.0  # seconds for each step with the leader, if a command can do without the answer
+_MAX_LIST_AGE_SECONDS = 10.0  # seconds for which a command relies on the list that it has read
 
 
 @dataclass
@@ -101,7 +101,7 @@ def ask(view: View, network: Network) -> Membership:
     if view.leader is None or not view.leader_is_confirmed:
         return Membership(application, unchecked="there is no leader")
     try:
-        with network.connect(view.leader.address, min(_STEP, network.timeout)) as connection:
+        with network.connect(view.leader.address, min(_STEP_TIMEOUT_SECONDS, network.timeout)) as connection:
             open_for_reading(connection, application.database)
             return read(connection, application.database, application)
     except Interrupted:
@@ -117,7 +117,7 @@ def recent_members(view: View, target: Target) -> Sequence[Listed]:
     after a failure, too: a leader that answers no query must not delay each look.
     """
     known = target.application_list
-    is_recent = known.asked_at is not None and clock.monotonic() - known.asked_at < _RECENT
+    is_recent = known.asked_at is not None and clock.monotonic() - known.asked_at < _MAX_LIST_AGE_SECONDS
     if is_recent or not view.leader_is_confirmed:
         return known.members
     if known.members or _has_database(view, target.network):

@@ -19,7 +19,7 @@ from ...system.mounts import mount_of
 from .this_machine import is_on_this_machine
 
 _ESTABLISHED, _LISTENING = "01", "0A"  # states in /proc/net/tcp
-_ARRIVAL = 1.0  # seconds for a connection to come back to this machine
+_SELF_CONNECT_SECONDS = 1.0  # seconds for a connection to come back to this machine
 
 
 def is_clone(directory: str, address: str, application: Application | None = None) -> bool:
@@ -49,8 +49,8 @@ def _is_forwarded_here(host: str, port: int) -> bool:
         return False
     if _ESTABLISHED in states:  # the other members never connect to a clone
         return True
-    with socket.create_connection((host, port), _ARRIVAL):  # nor do they stay connected to a spare
-        deadline = Deadline(_ARRIVAL)
+    with socket.create_connection((host, port), _SELF_CONNECT_SECONDS):  # nor do they stay connected to a spare
+        deadline = Deadline(_SELF_CONNECT_SECONDS)
         while deadline.pause(0.05):
             if _ESTABLISHED in _socket_states(port):
                 return True

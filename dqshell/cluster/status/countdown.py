@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...driver import Listener
 from ...system.deadline import Deadline
 
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.01, 0.5  # seconds
+_FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.01, 0.5
 
 
 class Countdown(Deadline):
@@ -14,7 +14,7 @@ class Countdown(Deadline):
     def __init__(self, seconds: float, listener: Listener) -> None:
         super().__init__(seconds)
         self._listener = listener
-        self._next_pause = _FIRST_PAUSE
+        self._next_pause = _FIRST_PAUSE_SECONDS
 
     def keep_waiting(self, what: str) -> bool:
         """Pause before the next poll, and show what we are waiting for. Returns False when time is up."""
@@ -23,5 +23,5 @@ class Countdown(Deadline):
             return False
         self._listener.waiting(f"{what} ({self.elapsed:.0f} s of at most {self.seconds:g} s)")
         self.pause(self._next_pause)
-        self._next_pause = min(self._next_pause * 1.5, _LONGEST_PAUSE)
+        self._next_pause = min(self._next_pause * 1.5, _MAX_PAUSE_SECONDS)
         return True

@@ -24,13 +24,13 @@ from ...driver import Connection
 from ...driver.node.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight
 from ...wording import ago
 
-_MORE = "*"  # stands for the part of a name that does not fit
-_LETTERS = f" {ascii_lowercase}{_MORE}"
-_NAME_LENGTH = 5
-_NAMES = len(_LETTERS) ** _NAME_LENGTH
-_RUNS = 64
-_MINUTES = 1 << 19
-_CLOCK_SKEW = 24 * 60  # minutes by which the clock of another machine may be ahead
+_TRUNCATION_MARK = "*"  # stands for the part of a name that does not fit
+_LETTERS = f" {ascii_lowercase}{_TRUNCATION_MARK}"
+_NAME_LETTERS = 5
+_POSSIBLE_NAMES = len(_LETTERS) ** _NAME_LETTERS
+_POSSIBLE_RUN_NUMBERS = 64
+_WRAP_AROUND_MINUTES = 1 << 19
+_MAX_CLOCK_SKEW_MINUTES = 24 * 60  # minutes by which the clock of another machine may be ahead
 
 
 @dataclass(frozen=True)
@@ -44,8 +44,8 @@ class DrainMarker:
         """A marker of this user and this minute."""
         run = 0
         if is_rolling:
-            run = 1 + int.from_bytes(os.urandom(2), "big") % (_RUNS - 1)
-        details = (_this_minute() * _NAMES + _encode(this_user())) * _RUNS + run
+            run = 1 + int.from_bytes(os.urandom(2), "big") % (_POSSIBLE_RUN_NUMBERS - 1)
+        details = (_this_minute() * _POSSIBLE_NAMES + _encode(this_user())) * _POSSIBLE_RUN_NUMBERS + run
         return cls(DETAILED_DRAIN_MARKERS.start + details)
 
     @property
@@ -55,14 +55,14 @@ class DrainMarker:
     @property
     def is_rolling(self) -> bool:
         """Whether a rolling restart has set it."""
-        return self.has_details and self._details % _RUNS != 0
+        return self.has_details and self._details % _POSSIBLE_RUN_NUMBERS != 0
 
     @property
     def user(self) -> str:
         """Who set it, as `this_user` shortens names; "" if that is unknown."""
         if not self.has_details:
             return ""
-        return _decode(self._details // _RUNS % _NAMES)
+        return _decode(self._details // _POSSIBLE_RUN_NUMBERS % _POSSIBLE_NAMES)
 
     @property
     def _details(self) -> int:
@@ -75,8 +75,8 @@ class DrainMarker:
         who = self.user
         if self.is_rolling:
             who = f"a rolling restart of {who}"
-        minute = self._details // _RUNS // _NAMES
-        age = (_this_minute() - minute + _CLOCK_SKEW) % _MINUTES - _CLOCK_SKEW
+        minute = self._details // _POSSIBLE_RUN_NUMBERS // _POSSIBLE_NAMES
+        age = (_this_minute() - minute + _MAX_CLOCK_SKEW_MINUTES) % _WRAP_AROUND_MINUTES - _MAX_CLOCK_SKEW_MINUTES
         return f"drained by {who} {ago(age * 60)}"
 
 
@@ -101,13 +101,13 @@ def this_user() -> str:
             name = pwd.getpwuid(os.getuid()).pw_name
     name = name.lower()
     letters = name.removesuffix(name.lstrip(ascii_lowercase))
-    if name and letters == name and len(name) <= _NAME_LENGTH:
+    if name and letters == name and len(name) <= _NAME_LETTERS:
         return name
-    return letters[: _NAME_LENGTH - 1] + _MORE
+    return letters[: _NAME_LETTERS - 1] + _TRUNCATION_MARK
 
 
 def _this_minute() -> int:
-    return int(time() // 60) % _MINUTES
+    return int(time() // 60) % _WRAP_AROUND_MINUTES
 
 
 def _encode(name: str) -> int:

@@ -13,7 +13,7 @@ LOST, BACK = "node_lost", "node_back"
 LEADER = "leader_changed"
 
 _CUT_OFF = "answers, but "  # begins the reason for a voter that does not follow the leader, also in a stored state
-_HEARD = 2.0  # seconds for a voter to hear of a new leader
+_LEARN_LEADER_SECONDS = 2.0  # seconds for a voter to hear of a new leader
 
 _TEXTS = {
     JOINED: "{node} is a member: {after}",
@@ -155,7 +155,7 @@ class Watch:
             earlier = self._lost.get(node.address)
             if earlier is not None and (earlier.is_cut_off or view.leader):
                 found[node.address] = earlier  # it is back only when it follows
-            elif now - self._cut_off.get(node.address, now) >= _HEARD:
+            elif now - self._cut_off.get(node.address, now) >= _LEARN_LEADER_SECONDS:
                 found[node.address] = _Loss(f"{_CUT_OFF}{node.said}", is_cut_off=True)
         return found
 

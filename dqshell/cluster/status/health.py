@@ -20,7 +20,7 @@ from .node import Node, View
 from .quorum import Member, Standing
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
-SOON = 30.0  # days before its expiry when a certificate causes a warning
+EXPIRY_WARNING_DAYS = 30.0  # days before its expiry when a certificate causes a warning
 
 
 class Health:
@@ -332,7 +332,7 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
     for node in view.nodes:
         if node.has_unknown_role:
             yield about(node, f"has a role that is {node.role_name}, and is not counted as a voter")
-        if node.certificate_days is not None and 0 <= node.certificate_days < SOON:
+        if node.certificate_days is not None and 0 <= node.certificate_days < EXPIRY_WARNING_DAYS:
             yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
 
 

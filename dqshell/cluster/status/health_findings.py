@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from .health import SOON, about_expiry
+from .health import EXPIRY_WARNING_DAYS, about_expiry
 
 
 @dataclass
@@ -28,5 +28,5 @@ class HealthFindings:
     def note_expiry(self, what: str, days: float, cure: str) -> None:
         if days < 0:
             self.problems.append(f"{what} {about_expiry(days)}. {cure}")
-        elif days < SOON:
+        elif days < EXPIRY_WARNING_DAYS:
             self.warnings.append(f"{what} {about_expiry(days)}")

@@ -26,13 +26,13 @@ from .target import Target
 
 Answer = TypeVar("Answer")
 
-# Seconds.
-_LIFETIME = 5.0
-_RETURN = 0.1  # for another thread to give a connection back; a look may end just before the last node has answered
+_LIFETIME_SECONDS = 5.0
+# For another thread to give a connection back; a look may end just before the last node has answered.
+_RETURN_WAIT_SECONDS = 0.1
 
 
 @contextmanager
-def reusing_connections(target: Target, lifetime: float = _LIFETIME) -> Iterator[Target]:
+def reusing_connections(target: Target, lifetime: float = _LIFETIME_SECONDS) -> Iterator[Target]:
     """The same cluster, where `borrow` uses each connection for `lifetime` seconds, unless it does so already."""
     if isinstance(target.network, _KeepingNetwork):
         yield target
@@ -99,7 +99,7 @@ class _KeepingNetwork(Network):
     def take(self, address: str) -> Connection | None:
         """A connection that was given back, if there is one. It may be dead."""
         while any(one.address == address for one in self._expiry.copy()):
-            connection: Connection | None = self._idle[address].take(_RETURN)
+            connection: Connection | None = self._idle[address].take(_RETURN_WAIT_SECONDS)
             if connection is None or self._is_reusable(connection):
                 return connection
             self._expiry.pop(connection, None)

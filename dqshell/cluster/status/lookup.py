@@ -21,7 +21,7 @@ from .node import Node, View
 from .probe import WaitRule, look, once_heard, once_led
 from .target import Target
 
-_BRIEF_STEP = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
+_BRIEF_STEP_SECONDS = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
 _SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader is known
 
 
@@ -61,7 +61,7 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
 
 def look_briefly(listener: Listener, target: Target) -> Leadership:
     """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
-    timeout = min(target.network.timeout, _BRIEF_STEP)
+    timeout = min(target.network.timeout, _BRIEF_STEP_SECONDS)
     return Leadership(_look(target, listener, once_led(), timeout))
 
 

@@ -27,11 +27,11 @@ SELF = "self"
 
 
 # Generated ids are random numbers of 64 bits. Smaller ones were counted or chosen, so 4 and 41 may both be in use.
-_SMALLEST_GENERATED_ID = 1 << 32
+_MIN_GENERATED_ID = 1 << 32
 
 # The shortest beginnings of an id. A shorter number is more likely the whole id of a node that is gone.
-_FEWEST_DIGITS = 4
-_FEWEST_HEX_DIGITS = 3
+_MIN_ID_PREFIX_DIGITS = 4
+_MIN_ID_PREFIX_HEX_DIGITS = 3
 
 
 class Nameable(Protocol):
@@ -117,11 +117,11 @@ def _begins_any(word: str, names: Sequence[str]) -> bool:
 
 
 def _has_generated_id(node: Nameable) -> bool:
-    return node.id is not None and node.id >= _SMALLEST_GENERATED_ID
+    return node.id is not None and node.id >= _MIN_GENERATED_ID
 
 
 def _by_beginning_of_id(word: str, nodes: Sequence[_Node], application_names: Sequence[str]) -> list[_Node]:
-    fewest = _FEWEST_DIGITS if word.isdecimal() else _FEWEST_HEX_DIGITS
+    fewest = _MIN_ID_PREFIX_DIGITS if word.isdecimal() else _MIN_ID_PREFIX_HEX_DIGITS
     if len(word.removeprefix("0x")) < fewest:
         return []
     # Words such as "db1" and "9001" are valid beginnings of ids, too, but were hardly meant so.

@@ -13,10 +13,9 @@ from .node import Node, View
 from .probe import WaitRule, ask_nodes, leader_of, look
 from .target import Target
 
-# Seconds.
-_STEP = 2.0  # for a step with one node, while we wait for something
-_GRACE = 0.5  # for a stand-by or a spare after all voters have answered
-_HEARD = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
+_STEP_TIMEOUT_SECONDS = 2.0  # for a step with one node, while we wait for something
+_NON_VOTER_GRACE_SECONDS = 0.5  # for a stand-by or a spare after all voters have answered
+_LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
 
 
 class Observer:
@@ -46,7 +45,7 @@ class Observer:
     def look(self) -> View:
         """The cluster as plans need it: with what the application's tables say about each node. Never fails."""
         target = self._target
-        view = self._ask(min(target.network.timeout, _STEP), _once_voters_answered)
+        view = self._ask(min(target.network.timeout, _STEP_TIMEOUT_SECONDS), _once_voters_answered)
         if late := [address for address in self._awaited if address in target.silence]:
             for address in late:
                 del target.silence[address]
@@ -76,7 +75,7 @@ class Observer:
         Each has `seconds` for a step, but no more than in a look.
         """
         network = self._target.network
-        timeout = min(network.timeout, _STEP, seconds)
+        timeout = min(network.timeout, _STEP_TIMEOUT_SECONDS, seconds)
         addresses = [*self._members, *self._target.addresses]
         view = ask_nodes(addresses, network, timeout, {}, wait_rule, self._target.cluster, self._with_releases)
         if view.leader is not None:
@@ -93,7 +92,7 @@ class Observer:
         while view.leader is not None:
             # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
             late = [*view.cut_off, *(node for node in view.nodes if with_stand_bys and node.awaits_data)]
-            now = {node.address: deadlines.get(node.address, Deadline(_HEARD)) for node in late}
+            now = {node.address: deadlines.get(node.address, Deadline(_LEARN_LEADER_SECONDS)) for node in late}
             deadlines.clear()
             deadlines.update(now)
             if all(deadline.has_passed for deadline in now.values()):
@@ -124,4 +123,4 @@ def _once_voters_answered(heard: Sequence[Node], waiting: Sequence[Node]) -> flo
     if leader is None:
         return None
     others = [member.address for member in leader.members if member.role != VOTER]
-    return _GRACE if all(node.address in others for node in waiting) else None
+    return _NON_VOTER_GRACE_SECONDS if all(node.address in others for node in waiting) else None

@@ -33,7 +33,7 @@ Silence = dict[str, tuple[Error, "Question"]]
 # seconds to wait for the rest.
 WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
 
-_PROMPT = 0.5  # seconds; a node that fails later than this has delayed us
+_SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
 
 
 class Question:
@@ -226,7 +226,7 @@ class _Round:
         node = question.node
         del self._pending[node.address]
         self._nodes[node.address] = node
-        if node.error is not None and (question.seconds or 0.0) > _PROMPT:
+        if node.error is not None and (question.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
             self._silence[node.address] = node.error, question
         self._census.add(node.address, node.members, has_leader=bool(node.named_leader))
         self._follow_lists()

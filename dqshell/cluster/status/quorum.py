@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 # The weight of a drained node. It tells every machine that the node may go down.
 DRAINED_WEIGHT = restart_marker.DRAINED_WEIGHT
 
-NOT_PREFERRED = 1 << 30
+NOT_PREFERRED_RANK = 1 << 30
 
 
 @dataclass(eq=False)
@@ -58,7 +58,7 @@ class Member:
     unusable: bool = False
     needs_restart: bool = False
     avoided: str = ""
-    preference: int = NOT_PREFERRED
+    preference: int = NOT_PREFERRED_RANK
     is_managed: bool = False
     keeps_role: bool = False
 

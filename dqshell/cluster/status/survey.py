@@ -15,7 +15,7 @@ from .observer import Observer
 from .probe import look
 from .target import Target
 
-_REFILL = 5.0  # seconds in which a leader may fill an empty node that has kept its id
+_REFILL_WAIT_SECONDS = 5.0  # seconds in which a leader may fill an empty node that has kept its id
 
 
 def survey(target: Target, listener: Listener, patient: bool = False, awaited: Collection[str] = ()) -> View:
@@ -70,7 +70,7 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
     Raises TimedOut, NoLeader, Refused (it is no longer a member; or it `had_data`, and has come back without).
     """
     observer = Observer(target, listener, [address])
-    refill = Deadline(_REFILL)  # from when it last did not look wiped
+    refill = Deadline(_REFILL_WAIT_SECONDS)  # from when it last did not look wiped
     while True:
         view = observer.look_with_leader()
         node = next((found for found in view.nodes if found.address == address), None)
@@ -79,7 +79,7 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
         problem = _why_not_back(node, view)
         is_wiped = had_data and (node.is_replaced or (node.is_online and not node.members))
         if not is_wiped:
-            refill = Deadline(_REFILL)
+            refill = Deadline(_REFILL_WAIT_SECONDS)
             if not problem:
                 return
         elif refill.has_passed or observer.countdown.has_passed:

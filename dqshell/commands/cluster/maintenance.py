@@ -33,7 +33,7 @@ from ..framework.options import change_options
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
 
-_OLD = 86400.0  # seconds after which a record may belong to an earlier drain
+_OLD_RECORD_SECONDS = 86400.0  # seconds after which a record may belong to an earlier drain
 
 
 @click.command(cls=Command, changes=True)
@@ -332,6 +332,6 @@ def _report_what_is_unknown(operator: Operator, record: DrainRecord, back: Undra
             f"{node.address} stayed a voter. Cannot tell whether it has caught up: to check, also name a database"
         )
     # After a long time, another machine may have drained it, too.
-    if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD):
+    if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
         by_hand = _how_to_undrain_by_hand(node, back.plan.after)
         operator.console.notice(f"{node.address} stays a {ROLE_NAMES[role]}, but may have voted before. {by_hand}")

@@ -35,8 +35,8 @@ from ..framework.options import (
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
 
-_REBOOT = 900.0  # seconds for a node to restart, unless --wait is given
-_STABLE = 5.0
+_REBOOT_WAIT_SECONDS = 900.0  # seconds for a node to restart, unless --wait is given
+_DEFAULT_STABLE_SECONDS = 5.0
 
 
 def _command(text: str) -> str:
@@ -55,7 +55,7 @@ def _command(text: str) -> str:
 @click.option(
     "--stable",
     type=Kind("SECONDS", SECONDS.parse),
-    help=f"how long a node must stay up after its restart  [default: {_STABLE:g}]",
+    help=f"how long a node must stay up after its restart  [default: {_DEFAULT_STABLE_SECONDS:g}]",
 )
 @click.option("--start-over", is_flag=True, help="restart all nodes, instead of resuming an interrupted run")
 @no_proof_option
@@ -163,7 +163,7 @@ def _options(call: Call, checks: bool) -> Options:
     values = call.values
     wait = values["wait"]
     if not wait:  # 0 is about elections; no node restarts in no time
-        wait = max(call.target.wait, _REBOOT)  # the usual one is meant for an election
+        wait = max(call.target.wait, _REBOOT_WAIT_SECONDS)  # the usual one is meant for an election
     return Options(
         command=values["exec"] or "",
         ready=values["ready"] or "",
@@ -173,7 +173,7 @@ def _options(call: Call, checks: bool) -> Options:
         words=list(_words_to_continue(call)),
         checks=checks,
         wait=wait,
-        stable=_STABLE if values["stable"] is None else values["stable"],
+        stable=_DEFAULT_STABLE_SECONDS if values["stable"] is None else values["stable"],
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
         instruct=partial(call.console.tell, "notice", shown=True),  # even with --quiet

@@ -22,7 +22,7 @@ from ..framework.call import Call
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, Kind
 
-_MOST_ROWS = 10  # shown for each node
+_MAX_SHOWN_ROWS_PER_NODE = 10
 
 
 @click.command(cls=Command)
@@ -109,7 +109,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
 
 
 def _row(result: Compared) -> tuple[str | int | list[str] | None, ...]:
-    rows = lines_of(result.changes[:_MOST_ROWS])
+    rows = lines_of(result.changes[:_MAX_SHOWN_ROWS_PER_NODE])
     return (
         result.database,
         result.node,
@@ -131,9 +131,9 @@ def _lines(result: Compared) -> Iterator[str]:
         if result.pages:
             where = f"in {counted(result.pages, 'page')} of {', '.join(result.places)}"
         yield f"{about} DIFFERS from {result.other}: {where}"
-        yield from [f"  {line}" for line in lines_of(result.changes[:_MOST_ROWS])]
-        if len(result.changes) > _MOST_ROWS:
-            yield f"  and {counted(len(result.changes) - _MOST_ROWS, 'more row')}"
+        yield from [f"  {line}" for line in lines_of(result.changes[:_MAX_SHOWN_ROWS_PER_NODE])]
+        if len(result.changes) > _MAX_SHOWN_ROWS_PER_NODE:
+            yield f"  and {counted(len(result.changes) - _MAX_SHOWN_ROWS_PER_NODE, 'more row')}"
     elif result.state == BEHIND:
         yield f"{about} lags behind, so it was not compared: {result.problem}"
     else:

@@ -16,7 +16,7 @@ from .arguments import is_node_address
 
 Copied = TypeVar("Copied")
 
-_ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
+_MAX_ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
 
 
 def dump_files(
@@ -54,7 +54,7 @@ def dump_files(
 
 def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
     """Copy from the leader, again if the leadership moves during that, and once more if the network loses it."""
-    for attempt in range(1, _ATTEMPTS + 1):
+    for attempt in range(1, _MAX_ATTEMPTS + 1):
         with connect_to_leader(console, target, patient=attempt > 1) as connection:
             try:
                 return copy(connection)
@@ -62,7 +62,7 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                 # Unless the network is to blame, the request may have crashed the node, and may crash the next one.
                 is_first_drop = attempt == 1 and isinstance(error.__cause__, ConnectionDropped)
                 may_try_again = isinstance(error, NotLeader) or is_first_drop
-                if attempt == _ATTEMPTS or not may_try_again:
+                if attempt == _MAX_ATTEMPTS or not may_try_again:
                     raise
                 console.notice(f"{error.node}: {error.message}; copying again")
     raise AssertionError("the last attempt ends")

@@ -40,14 +40,14 @@ from ..sql.kubernetes import warn_of_import
 from .arguments import check_order
 
 # Endings that an export must not get, because the file would not be what its name says.
-_OTHERS = frozenset(
+_UNSUPPORTED_ENDINGS = frozenset(
     """
     7z arrow avro db doc docx duckdb feather lz4 mdb numbers odb ods odt orc parquet pdf pptx rar sqlite sqlite3 tar tgz
     xls xlsb xlsm zst
     """.split()
 )
-_OTHER_TEXTS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
-_OF_THE_IMPORT = (  # the options that a resumed import must have again
+_UNSUPPORTED_TEXT_ENDINGS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
+_OPTIONS_TO_REPEAT = (  # the options that a resumed import must have again
     "table format headers columns skip_lines delimiter quote encoding sheet types null batch on_error reject".split()
 )
 _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
@@ -183,7 +183,7 @@ def import_(
 def _resuming(values: Mapping[str, Any], database: str, file: str, skip: int) -> str:
     """The import that has these values of options, with another --skip."""
     words = []
-    for name in _OF_THE_IMPORT:
+    for name in _OPTIONS_TO_REPEAT:
         if name in values.get(ORDER, ()):
             flag = f"--{name.replace('_', '-')}"
             words += [flag] if values[name] is True else [flag, str(values[name])]
@@ -197,7 +197,7 @@ def settings_for(path: str, mode: str = "") -> Settings:
     """
     ending, packed = kind_of(path)
     is_packed_spreadsheet = ending == "xlsx" and packed != "xlsx"  # as in .xlsx.gz
-    if ending in _OTHERS or is_packed_spreadsheet or (ending in _OTHER_TEXTS and not mode):
+    if ending in _UNSUPPORTED_ENDINGS or is_packed_spreadsheet or (ending in _UNSUPPORTED_TEXT_ENDINGS and not mode):
         raise InterfaceError(
             f"{path}: results cannot be written as .{ending}",
             advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be compressed, as in .csv.gz.",

@@ -14,7 +14,7 @@ from ...cluster.status.target import Target
 from ...driver import Limits
 
 SHORTEST_WAIT_SECONDS = Limits().busy
-_SHORTEST_IDLE_SECONDS = 30.0
+_MIN_IDLE_SECONDS = 30.0
 
 
 class CommandTarget(Target):
@@ -27,7 +27,7 @@ class CommandTarget(Target):
         limits = self.limits_of_user
         if self.typed_busy_timeout is None:
             limits.busy = max(limits.busy, SHORTEST_WAIT_SECONDS)
-        if limits.idle and limits.idle < _SHORTEST_IDLE_SECONDS:
+        if limits.idle and limits.idle < _MIN_IDLE_SECONDS:
             limits.idle = None  # as if it were not set
         return limits
 

@@ -211,22 +211,22 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     name = name.removeprefix(".").removesuffix(";").lower()
     if not name:
         raise InterfaceError("a dot alone is not a command", advice=".help lists the commands.")
-    name = _SHORT.get(name, name)
+    name = _ALIASES.get(name, name)
     if name in commands:
         return commands[name]
     if name == "reconfigure":
         help = shell_command("dqshell", "recover", "--help")
         advice = f"go-dqlite's shell has it. To recover from a lost quorum, see `{help}`."
         raise InterfaceError(".reconfigure is not a command", advice=advice)
-    if name in _ELSEWHERE:
-        raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
+    if name in _ADVICE_FOR_MISSING_COMMANDS:
+        raise InterfaceError(f".{name} is not a command", advice=_ADVICE_FOR_MISSING_COMMANDS[name])
     found = [known for known in commands if known.startswith(name)]
     meant = _oldest(found)
     if len(meant) == 1:
         return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
         command, help = shell_command("dqshell", name), shell_command("dqshell", name, "--help")
-        advice = f"Type it in a shell; {help} explains it.{_NEARER.get(name, '')}"
+        advice = f"Type it in a shell; {help} explains it.{_ALTERNATIVE_HINTS.get(name, '')}"
         raise InterfaceError(f".{name} is not a command of the prompt, but `{command}` is one", advice=advice)
     if not found and name.upper() in VERBS:
         advice = f"{name.upper()} is SQL. Type it without the dot, and end it with a semicolon."
@@ -258,15 +258,15 @@ _RELEASED = (
 )
 
 # The same as in sqlite3.
-_SHORT = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": "quit", "t": "tables"}
+_ALIASES = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": "quit", "t": "tables"}
 
-_NEARER = {
+_ALTERNATIVE_HINTS = {
     "export": " Or send the next result to a file with .once FILE.",
     "history": " For what you typed: .last, or Ctrl-R.",
     "recover": " Unlike sqlite3's .recover, it restores a lost quorum, and repairs no database.",
 }
 
-_ELSEWHERE = {
+_ADVICE_FOR_MISSING_COMMANDS = {
     **dict.fromkeys(
         ("kill", "pause", "resume", "start", "stop"),
         "It exists only at the prompt of a temporary sandbox. Elsewhere, it is a subcommand of sandbox.",

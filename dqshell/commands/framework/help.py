@@ -15,9 +15,9 @@ from .footprint import in_words
 from .options import connection_options
 from .parsing import is_among, long, options_of
 
-_MAX_WIDTH = 100  # columns; longer lines are hard to read
-_MIN_WIDTH = 40
-_SELDOM = "Also"  # the group of commands that are only named
+_MAX_WIDTH_COLUMNS = 100  # longer lines are hard to read
+_MIN_WIDTH_COLUMNS = 40
+_SELDOM_USED_GROUP = "Also"  # the group of commands that are only named
 _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
 _BEGIN = """\
@@ -49,7 +49,7 @@ class _Page(click.HelpFormatter):
     """A page of help, on which no option is broken at one of its hyphens."""
 
     def __init__(self, width: int) -> None:
-        super().__init__(width=min(max(width, _MIN_WIDTH), _MAX_WIDTH))
+        super().__init__(width=min(max(width, _MIN_WIDTH_COLUMNS), _MAX_WIDTH_COLUMNS))
 
     def write_text(self, text: str) -> None:
         super().write_text(_unbreakable(text))
@@ -92,13 +92,13 @@ def overview(width: int) -> str:
     """The help for the whole program."""
     page = _Page(width)
     page.write(_BEGIN)
-    for group in dict.fromkeys(entry.group for entry in COMMANDS.values() if entry.group != _SELDOM):
+    for group in dict.fromkeys(entry.group for entry in COMMANDS.values() if entry.group != _SELDOM_USED_GROUP):
         # A name with a blank is that of a subcommand, which the help of its command lists.
         entries = [entry for entry in COMMANDS.values() if entry.group == group and " " not in entry.name]
         _write_section(page, group, [(entry.name, entry.help) for entry in entries])
     page.write_paragraph()
-    seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM)
-    page.write_text(f"{_SELDOM}: {seldom_used}. {_END}")
+    seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM_USED_GROUP)
+    page.write_text(f"{_SELDOM_USED_GROUP}: {seldom_used}. {_END}")
     _write_section(page, "Exit codes", [(f"{code:>3}", meaning) for code, meaning in ALL_EXIT_CODES.items()])
     return page.getvalue()
 

@@ -11,8 +11,8 @@ from ...driver.transport.certificate import is_text
 from ...system import directories
 
 # Settings that describe the way to a cluster.
-_KEPT = ("transport", "cert", "key", "ca", "pin", "server_name", "http_host", "via")
-_SHORT = {"cluster": "-C", "servers": "-s"}
+_STORED_SETTINGS = ("transport", "cert", "key", "ca", "pin", "server_name", "http_host", "via")
+_SHORT_OPTIONS = {"cluster": "-C", "servers": "-s"}
 
 
 def journal(way: Mapping[str, str] | None = None) -> Journal:
@@ -29,14 +29,14 @@ def way(chosen: ChosenSettings) -> dict[str, str]:
     if chosen.name is not None:
         kept["cluster"] = chosen.name
     left_out = []
-    for key in (*_KEPT, "insecure"):
+    for key in (*_STORED_SETTINGS, "insecure"):
         text = chosen.text(key)
         if not chosen[key] or text is None:
             continue
         is_override = chosen.origin(key).startswith(("--", "DQSHELL_"))
         if chosen.name is not None and not is_override:  # the cluster's name brings it back
             continue
-        if key in _KEPT and not is_text(text):
+        if key in _STORED_SETTINGS and not is_text(text):
             # The command may be run in another directory then.
             kept[key] = os.path.abspath(text) if os.path.exists(text) else text
         else:
@@ -52,8 +52,8 @@ def words_of(given: Mapping[str, str], left_out: Sequence[str]) -> Iterator[str]
         if key == "servers" and "http_host" in given:  # only a DSN can set it
             text = f"dqlite://{text}?http_host={given['http_host']}"
         if key != "http_host":
-            yield from (_SHORT.get(key) or f"--{key.replace('_', '-')}", text)
+            yield from (_SHORT_OPTIONS.get(key) or f"--{key.replace('_', '-')}", text)
     for key in left_out:
         yield f"--{key.replace('_', '-')}"
-        if key in _KEPT:
+        if key in _STORED_SETTINGS:
             yield "FILE"

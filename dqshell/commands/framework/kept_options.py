@@ -26,7 +26,7 @@ from .parsing import ORDER, peek
 
 _FILES = ("cert", "key", "ca", "pin")
 _TO_CLUSTER = ("cluster", "servers", "via", "transport", *_FILES, "server_name", "insecure")
-_SHORT = {"cluster": "-C", "servers": "-s", "cert": "-c", "key": "-k"}
+_SHORT_OPTIONS = {"cluster": "-C", "servers": "-s", "cert": "-c", "key": "-k"}
 
 # These read --directory beside the cluster. The other commands that have the option read it in place of the cluster.
 _EXAMINE_BOTH = ("health", "report", "compare")
@@ -136,7 +136,7 @@ def _database_of_kubernetes(given: Mapping[str, Any]) -> str | None:
 
 
 def _words(option: str, value: Any) -> Iterator[str]:
-    flag = _SHORT.get(option) or f"--{option.replace('_', '-')}"
+    flag = _SHORT_OPTIONS.get(option) or f"--{option.replace('_', '-')}"
     if value is True:
         yield flag
     elif value:

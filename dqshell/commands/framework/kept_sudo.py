@@ -18,10 +18,10 @@ from .kept_options import can_be_shown
 _OUR_NAME = re.compile(r"(?:^|[ /])dqshell(?:[^ /]*\.pyz)?(?:[ \\]|$)")
 
 # Where sudo looks for programs on Debian and Ubuntu (secure_path). It does not find what pipx has installed for a user.
-_SEARCHED = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
+_SUDO_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 
 # The variables that choose a cluster, or the files that we keep about it.
-_CHOOSING = (
+_KEPT_VARIABLES = (
     settings.CONFIG,
     settings.NAME,
     *(key.variable for key in CLUSTER.values() if key.variable),
@@ -43,7 +43,7 @@ def typed_sudo(variables: Mapping[str, str]) -> Sudo | None:
     user, home = _account()
     as_user = ("sudo", "-u", user) if os.geteuid() else ("sudo",)
     # Nothing tells `sudo -E` from `sudo NAME=value`. The second form does the same for both.
-    kept = {name: variables[name] for name in _CHOOSING if name in variables}
+    kept = {name: variables[name] for name in _KEPT_VARIABLES if name in variables}
     if variables.get("HOME", home) != home:
         kept["HOME"] = variables["HOME"]
     secrets = [f"--preserve-env={name}" for name, value in kept.items() if not can_be_shown(value)]
@@ -69,7 +69,7 @@ def _this_program() -> tuple[str, ...]:
     directory, name = os.path.split(path)
     if name == "__main__.py":
         return sys.executable, "-m", "dqshell"
-    if directory in _SEARCHED:
+    if directory in _SUDO_PATH:
         return (name,)
     if not (directory and os.access(path, os.X_OK)):  # as in `python3 dqshell.pyz`
         return sys.executable, path

@@ -16,7 +16,7 @@ from ...cluster.leadership.transfer import consequence
 from ...cluster.leadership.transfer_guards import must_not_lead_again
 from ...cluster.membership.administrator import Administrator, still_present
 from ...cluster.planning.approval import Approval, Scope
-from ...cluster.planning.differences import OF_THE_LIST, differences
+from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy
@@ -168,7 +168,7 @@ class Operator(Administrator):
                 self.console.warning(text)
         else:
             found = [] if planned is None else differences(planned, after)
-            if undone := [one for one in found if one.address == fields["node"] and one.change in OF_THE_LIST]:
+            if undone := [one for one in found if one.address == fields["node"] and one.change in MEMBERSHIP_CHANGES]:
                 what = f"{what}; but since then: {joined(*map(str, undone))}"
                 if self.has_format:
                     self.console.warning(what)

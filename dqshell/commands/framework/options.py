@@ -17,10 +17,10 @@ from ...system.shell_command import shell_command
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, Kind, PathKind, given_options, together
 from .words import split_words
 
-MOST_PARAMETERS = 32766  # the highest number that SQLite accepts by default
+MAX_PARAMETER_NUMBER = 32766  # the highest number that SQLite accepts by default
 
-_ALONE = {"ANALYZE", "REINDEX", "VACUUM"}  # statements that may consist of one word
-VERBS = _ALONE | set(
+_ONE_WORD_STATEMENTS = {"ANALYZE", "REINDEX", "VACUUM"}
+VERBS = _ONE_WORD_STATEMENTS | set(
     "ALTER BEGIN COMMIT CREATE DELETE DROP EXPLAIN INSERT PRAGMA REPLACE ROLLBACK SAVEPOINT SELECT UPDATE VALUES "
     "WITH".split()
 )
@@ -112,8 +112,8 @@ def _check_parameter_name(name: str) -> None:
     if name.startswith("?") or name.isdecimal():
         number = name.removeprefix("?")
         is_plain_number = number.isdecimal() and number.isascii() and not number.startswith("0")
-        if not is_plain_number or len(number) > 5 or int(number) > MOST_PARAMETERS:
-            raise ValueError(f"a name, or a number from 1 to {MOST_PARAMETERS}")
+        if not is_plain_number or len(number) > 5 or int(number) > MAX_PARAMETER_NUMBER:
+            raise ValueError(f"a name, or a number from 1 to {MAX_PARAMETER_NUMBER}")
         return
     bare = name[1:] if name[0] in ":@$" else name
     # SQLite allows every character beyond ASCII in a name.
@@ -128,7 +128,7 @@ def is_to_be_run(word: str) -> bool:
     verb, *more = word.upper().replace(";", " ").replace("(", " ").split() or [""]
     if more:
         return verb in VERBS
-    return verb in _ALONE
+    return verb in _ONE_WORD_STATEMENTS
 
 
 def is_address(word: str) -> bool:

@@ -24,7 +24,7 @@ from .options import is_address, is_to_be_run, sql_options
 from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers
 from .parsing import Command, options_of, peek, takes_value
 
-_MOST_MISTAKES = 6
+_MAX_REPAIRED_MISTAKES = 6
 
 # What other tools call an option, by our name for it.
 _ALIASES = {
@@ -73,7 +73,7 @@ def mistaken_words(
     options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
         options.remove(word)
-    line = _repaired_or_help([*reversed(options), *better], _MOST_MISTAKES) or better
+    line = _repaired_or_help([*reversed(options), *better], _MAX_REPAIRED_MISTAKES) or better
     # A guess at the database is only harmless for a command that changes nothing.
     if better[:2] == ["backup", DATABASE]:
         line = [usual_database() if word == DATABASE else word for word in line]
@@ -92,7 +92,7 @@ def nothing_to_do(word: str) -> ConfigurationError:
     return ConfigurationError(f"{word!r} is neither a command nor a database, and no SQL was given", advice=advice)
 
 
-def _repaired(words: list[str], mistakes: int = _MOST_MISTAKES) -> list[str] | None:
+def _repaired(words: list[str], mistakes: int = _MAX_REPAIRED_MISTAKES) -> list[str] | None:
     """The words if a command accepts them, or else the first guess that leads to such words."""
     if mistakes < 0:
         return None

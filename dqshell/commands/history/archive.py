@@ -40,7 +40,7 @@ from ..framework.options import data_options, one_of, yes_option
 from ..framework.parsing import DIRECTORY, Command, Kind, PathKind
 from ..framework.result import Result, Row
 
-_SETTLED = 0.1  # seconds; several writes in less time may leave the same time
+_FILE_TIME_RESOLUTION_SECONDS = 0.1  # several writes in less time may leave the same time
 _UNITS = (
     (1, "s sec second seconds"),
     (60, "m min minute minutes"),
@@ -300,7 +300,7 @@ def _directory_state(directory: str, named: str | None) -> object:
         except OSError:
             return None
     last_write = max([when for _, when in times], default=0.0)
-    if time() - last_write <= _SETTLED:
+    if time() - last_write <= _FILE_TIME_RESOLUTION_SECONDS:
         return None
     return times
 

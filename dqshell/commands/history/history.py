@@ -35,9 +35,9 @@ from ..framework.parsing import Command, Kind
 from .summary import show_summary
 from .undo import print_undo, read_span
 
-_MOST_NAMED = 10  # entries that cannot be read
-_PROGRESS_AFTER = 1.0  # seconds; a shorter run shows no progress
-_PASS_ON_AFTER = 0.2  # seconds until the first rows that were found are passed on
+_MAX_NAMED_ENTRIES = 10  # entries that cannot be read
+_PROGRESS_AFTER_SECONDS = 1.0  # a shorter run shows no progress
+_PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are passed on
 
 
 @click.command(cls=Command)
@@ -216,7 +216,7 @@ class _Progress:
 
     def __init__(self, console: Console) -> None:
         self._console = console
-        self._throttle = Throttle(first=_PASS_ON_AFTER)
+        self._throttle = Throttle(first=_PASS_ON_AFTER_SECONDS)
 
     def update(self, index: int, first: int, last: int) -> None:
         if not self._throttle.is_due():
@@ -225,7 +225,7 @@ class _Progress:
         console.pausing()  # the next match may be far away
         # JSON ends the line of a row only when the next one comes, so the progress would overwrite that row.
         has_open_line = console.on_terminal and console.settings.mode == "json"
-        if self._throttle.elapsed >= _PROGRESS_AFTER and not has_open_line:
+        if self._throttle.elapsed >= _PROGRESS_AFTER_SECONDS and not has_open_line:
             percent = 100 * (index - first) // (last + 1 - first)
             console.progress(f"reading entry {index} of {first} to {last}: {percent}%")
 
@@ -314,9 +314,9 @@ class _Caveats:
                 raise error.converted(Error, advice=error.advice) from None
 
     def _tell_unreadable(self, console: Console) -> None:
-        for index, why in list(self._unreadable.items())[:_MOST_NAMED]:
+        for index, why in list(self._unreadable.items())[:_MAX_NAMED_ENTRIES]:
             console.tell("warning", f"entry {index} cannot be read: {why}", shown=True)
-        more = len(self._unreadable) - _MOST_NAMED
+        more = len(self._unreadable) - _MAX_NAMED_ENTRIES
         if more > 0:
             console.tell("warning", f"{more} more {plural(more, 'entry', 'entries')} cannot be read", shown=True)
 

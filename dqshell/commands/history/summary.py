@@ -12,7 +12,7 @@ from ...history.history import HistoryEntry
 from ...history.lines import shown_value
 from ...output.console import Cell, Console
 
-_MOST_ROWS = 10  # by entries, and as many by bytes
+_MAX_SHOWN_ROWS = 10  # by entries, and as many by bytes
 
 _TableName = tuple[str, str]  # the database and the table
 
@@ -49,8 +49,8 @@ def show_summary(console: Console, steps: Iterable[HistoryEntry], *, with_databa
         names = table if with_database else table[1:]
         return [*names, key, writes.entries, writes.changes, round(writes.bytes)]
 
-    busiest = nlargest(_MOST_ROWS, rows, key=lambda row: (rows[row].entries, rows[row].bytes))
-    largest = nlargest(_MOST_ROWS, rows, key=lambda row: rows[row].bytes)
+    busiest = nlargest(_MAX_SHOWN_ROWS, rows, key=lambda row: (rows[row].entries, rows[row].bytes))
+    largest = nlargest(_MAX_SHOWN_ROWS, rows, key=lambda row: rows[row].bytes)
     by_entries = sorted(tables, key=lambda table: -tables[table].entries)
     result = [cells(table, None, tables[table]) for table in by_entries]
     result += [cells(table, shown_value(key), rows[table, key]) for table, key in dict.fromkeys(busiest + largest)]

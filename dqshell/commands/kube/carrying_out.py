@@ -24,7 +24,7 @@ from ..framework.call import Call
 from ..framework.result import Result
 from . import options
 
-_SHOWN = 40  # lines of a plan on a terminal; --dry-run shows all
+_MAX_SHOWN_PLAN_LINES = 40  # lines of a plan on a terminal; --dry-run shows all
 
 # The phrases for each action: in the plan, and afterwards.
 _PHRASES = {
@@ -83,8 +83,8 @@ def _in_words(steps: Iterable[Step]) -> list[str]:
 
 def _show_steps(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     lines = _in_words(plan.steps)
-    if call.console.is_for_a_person and not is_dry and len(lines) > _SHOWN:
-        lines[_SHOWN:] = [f"and {len(lines) - _SHOWN:,} more, which --dry-run shows"]
+    if call.console.is_for_a_person and not is_dry and len(lines) > _MAX_SHOWN_PLAN_LINES:
+        lines[_MAX_SHOWN_PLAN_LINES:] = [f"and {len(lines) - _MAX_SHOWN_PLAN_LINES:,} more, which --dry-run shows"]
     for line in lines:
         call.tell(line)
 
@@ -160,7 +160,7 @@ def _after_the_controllers(console: Console, written: Written, purpose: str) -> 
     """Give Kubernetes' controllers their turn. An interrupt or an error from now on says what was written."""
     console.progress("waiting for Kubernetes' controllers")
     try:
-        clock.sleep(second_look.SECONDS)
+        clock.sleep(second_look.REACTION_WAIT_SECONDS)
         yield
     except (Cancelled, Error) as error:
         raise partly_done(error, Partial(_done_so_far(written), left=purpose)) from None
@@ -218,7 +218,7 @@ def _check_complete(written: Written, undone: Sequence[str]) -> None:
     if written.held_back:
         problems.append(f"not written, because it depends on a changed object: {_keys(written.held_back.values())}")
     if undone:
-        problems.append(f"written, but Kubernetes has undone it: {listed(undone, _SHOWN)}")
+        problems.append(f"written, but Kubernetes has undone it: {listed(undone, _MAX_SHOWN_PLAN_LINES)}")
     if not problems:
         return
     advice = "Run it again for a new plan."
@@ -229,4 +229,4 @@ def _check_complete(written: Written, undone: Sequence[str]) -> None:
 
 
 def _keys(steps: Iterable[Step]) -> str:
-    return listed([str(step.key) for step in steps], _SHOWN)
+    return listed([str(step.key) for step in steps], _MAX_SHOWN_PLAN_LINES)

@@ -11,7 +11,7 @@ import click
 from ...errors import Error, ExitCode, InterfaceError
 from ...kube import manifests
 from ...kube.catalog import ObjectCatalog
-from ...kube.caveats import MOST_NAMED
+from ...kube.caveats import MAX_NAMED_OBJECTS
 from ...kube.dependencies import NamespaceExport
 from ...kube.etcd import Etcd
 from ...kube.resources import DEFINITIONS, NAMESPACES, SERVICES
@@ -134,7 +134,7 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
     """Say what an export of one namespace has from outside it, and what it lacks."""
     included = [key for key in exported.cluster_wide if key.path != NAMESPACES.path]
     for resource, keys in groupby(included, lambda key: key.resource.name):
-        names = listed([key.name for key in keys], MOST_NAMED)
+        names = listed([key.name for key in keys], MAX_NAMED_OBJECTS)
         console.notice(f"included, because the namespace needs them: {resource} {names}")
     if any(key.path == DEFINITIONS.path for key in included):
         console.notice("the operators for these custom resources are not included, unless they run in the namespace")

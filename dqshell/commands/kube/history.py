@@ -23,7 +23,7 @@ from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
 from . import options
 
-_LONGEST = 60  # characters of a value on a terminal
+_MAX_VALUE_CHARACTERS = 60  # characters of a value on a terminal
 _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "name", "by", "before", "after", "note")
 
 
@@ -104,7 +104,7 @@ def _show(
     elif format:
         _show_table(console, records)
     else:
-        longest = _LONGEST if console.is_for_a_person else None
+        longest = _MAX_VALUE_CHARACTERS if console.is_for_a_person else None
         for change in selected:
             for line in _lines(change, entries, longest):
                 console.line(line)

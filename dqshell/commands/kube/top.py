@@ -16,9 +16,9 @@ from ...kube import printing
 from ...kube.contents import Contents, read_contents
 from ...kube.kine import NewestRow
 from ...kube.resources import split
-from ...kube.usage import SHOWN, Share, Usage, survey
+from ...kube.usage import MAX_SHOWN_KEYS, Share, Usage, survey
 from ...kube.values import short_size
-from ...kube.verdict import NAMED, Verdict, judge
+from ...kube.verdict import MAX_SINGLE_FINDINGS, Verdict, judge
 from ...output.console import Cell, Console
 from ...wording import counted, listed
 from ..framework.call import Call
@@ -27,7 +27,7 @@ from ..framework.parsing import Command, Kind
 from . import options
 from .watch import aligned, watch_writes
 
-_LINES = 5  # in each list for people
+_LINES_PER_LIST = 5  # in each list for people
 
 
 @click.command(cls=Command)
@@ -175,9 +175,9 @@ def _unreadable(usage: Usage, contents: Contents) -> list[str]:
 
 def _show_usage(console: Console, usage: Usage) -> None:
     """The summary and the tables as text. On a terminal, they are shortened to fit."""
-    width, most = None, SHOWN
+    width, most = None, MAX_SHOWN_KEYS
     if console.is_for_a_person:
-        width, most = console.environment.width, _LINES
+        width, most = console.environment.width, _LINES_PER_LIST
     for line in [*_summary(usage), *aligned(_tables(usage, most), width), ""]:
         console.line(line)
     console.flush()  # the values take longer
@@ -186,7 +186,7 @@ def _show_usage(console: Console, usage: Usage) -> None:
 def _show_verdict(console: Console, usage: Usage, contents: Contents, verdict: Verdict) -> None:
     for line in _unreadable(usage, contents):
         console.line(line)
-    if len(contents.undecodable) > NAMED:  # the verdict names only so many
+    if len(contents.undecodable) > MAX_SINGLE_FINDINGS:  # the verdict names only so many
         for key, why in contents.undecodable.items():
             console.line(f"undecodable: {key}: {why}")
     if verdict.causes:

@@ -20,9 +20,9 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...wording import readable_size
 
-_KEPT = 300  # samples in the graph
-_RECENT = 60.0  # seconds of which writers and keys are shown
-_LINES = 5
+_MAX_GRAPH_SAMPLES = 300
+_RECENT_SECONDS = 60.0  # seconds of which writers and keys are shown
+_LINES_PER_LIST = 5
 
 
 def aligned(tables: Sequence[Sequence[Sequence[str]]], width: int | None) -> Iterator[str]:
@@ -75,7 +75,7 @@ class WritesScreen:
 
     def __init__(self, interval: float) -> None:
         self._title = f"dqshell kube top, every {interval:g} s"
-        self.samples: deque[Sample] = deque(maxlen=_KEPT)
+        self.samples: deque[Sample] = deque(maxlen=_MAX_GRAPH_SAMPLES)
 
     def lines(self, width: int, height: int, now: float) -> list[str]:
         last = self.samples[-1]
@@ -93,12 +93,12 @@ class WritesScreen:
         lines += ["", f"{rate} writes a second; at most {highest:,.1f}", sparkline(rates)]
         writers, keys = Counter[str](), Counter[str]()
         for sample in self.samples:
-            if sample is last or last.taken_at - sample.taken_at < _RECENT:
+            if sample is last or last.taken_at - sample.taken_at < _RECENT_SECONDS:
                 writers.update(sample.activity.writers)
                 keys.update(sample.activity.keys)
         tables = []
         for title, counts in (("writer", writers), ("key", keys)):
-            rows = [(name, f"{count:,}") for name, count in counts.most_common(_LINES)]
+            rows = [(name, f"{count:,}") for name, count in counts.most_common(_LINES_PER_LIST)]
             tables.append([(f"{title}, in the last minute", "writes"), *rows])
         return [safe(line)[:width] for line in [*lines, *aligned(tables, width)][:height]]
 
@@ -138,8 +138,8 @@ def _as_json(sample: Sample) -> str:
             "database_bytes": compaction and sample.pages[0],
             "free_bytes": compaction and sample.pages[1],
             "writes_per_second": None if sample.rate is None else round(sample.rate, 2),
-            "writers": dict(sample.activity.writers.most_common(_LINES)),
-            "keys": dict(sample.activity.keys.most_common(_LINES)),
+            "writers": dict(sample.activity.writers.most_common(_LINES_PER_LIST)),
+            "keys": dict(sample.activity.keys.most_common(_LINES_PER_LIST)),
             "error": sample.error or None,
         }
     )

@@ -23,7 +23,7 @@ from ..framework.result import Result
 from . import options
 from .carrying_out import carry_out
 
-_RECENT = 10_000  # entries of an archive
+_RECENT_ARCHIVE_ENTRIES = 10_000
 
 erase_option = click.option(
     "--erase-volumes", is_flag=True, help="let Kubernetes erase the data of volumes that lose their claim"
@@ -92,7 +92,7 @@ def undelete(call: Call, *words: str) -> Result:
 
 def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> Draft:
     """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed."""
-    entries = _RECENT
+    entries = _RECENT_ARCHIVE_ENTRIES
     while True:
         with options.file_source(call, path, Past(entries=entries)) as source:
             try:

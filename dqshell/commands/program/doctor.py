@@ -42,7 +42,7 @@ class Finding(NamedTuple):
 
 
 # The oldest and the newest Python that we test with.
-_OLDEST, _NEWEST = (3, 10), (3, 14)
+_OLDEST_PYTHON, _NEWEST_PYTHON = (3, 10), (3, 14)
 
 
 @click.command(cls=Command)
@@ -84,7 +84,7 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
 
 def _check_python(call: Call) -> Finding:
     description = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
-    if _OLDEST <= sys.version_info[:2] <= _NEWEST:
+    if _OLDEST_PYTHON <= sys.version_info[:2] <= _NEWEST_PYTHON:
         return Finding(OK, description)
     return Finding(WARNING, description, "dqshell is tested with Python 3.10 to 3.14.")
 

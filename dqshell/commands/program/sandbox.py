@@ -25,7 +25,7 @@ from ..sql import run as sql
 from ..sql.interpreter import Interpreter
 
 DATABASE = "demo"
-LATENCY = 100  # ms; a new leader is found within about 2 s, instead of up to 10 s with dqlite's own timing
+LATENCY_MS = 100  # a new leader is found within about 2 s, instead of up to 10 s with dqlite's own timing
 
 _nodes_options = together(
     click.option("--nodes", type=Kind("N", number(1, 9, int).parse), default=3, help="how many voters"),
@@ -73,7 +73,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     sql_call = Call(call.environment, values, prompt=call.prompt)
     call.console = console = sql.console(sql_call, [])
     console.notice(f"starting {nodes + spares} dqlite nodes on this machine ...")
-    with Sandbox.private(nodes, port=port, latency_ms=LATENCY, spares=spares, tls=tls) as cluster:
+    with Sandbox.private(nodes, port=port, latency_ms=LATENCY_MS, spares=spares, tls=tls) as cluster:
         GIVEN.values["servers"] = ",".join(cluster.addresses)
         if tls:
             GIVEN.values.update(cert=cluster.cert, key=cluster.key)
@@ -105,7 +105,7 @@ def playground(directory: str) -> dict[str, DotCommand]:
 @click.option(
     "--latency",
     type=Kind("MS", number(0, of=int).parse),
-    default=LATENCY,
+    default=LATENCY_MS,
     help="milliseconds of latency to expect; an election takes 15 times that (0: dqlite's own timing)",
 )
 @_nodes_options

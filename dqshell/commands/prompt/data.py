@@ -14,7 +14,7 @@ from ...render.settings import Settings
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, no_standard_input, on_off
 
-_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
+_ITEMS_FOR_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
 _BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
 
 _data = partial(dot_command, "Data")
@@ -188,7 +188,7 @@ def _once(shell: Shell, *words: str, bom: bool = False) -> None:
       .once people.csv
       .once |wc -l
     """
-    _redirect(shell, words, bom, _ONE_RESULT)
+    _redirect(shell, words, bom, _ITEMS_FOR_ONE_RESULT)
 
 
 def _redirect(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
@@ -243,7 +243,7 @@ def _excel(shell: Shell, path: str = "") -> None:
     settings.headers = settings.formulas_as_text = settings.big_integers_as_text = settings.lossless = True
     if path.lower().endswith(".xlsx"):
         settings.mode = "xlsx"
-    send_results(shell, path, _ONE_RESULT, settings=settings)
+    send_results(shell, path, _ITEMS_FOR_ONE_RESULT, settings=settings)
     if settings.mode == "csv":
         shell.console.write(_BYTE_ORDER_MARK)
 

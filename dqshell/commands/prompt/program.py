@@ -16,7 +16,7 @@ from ..framework.dot_command import Shell, dot_command, named, no_standard_input
 from ..framework.help import dot_explanation
 from .queries import with_values
 
-_TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
+_CHILD_EXIT_SECONDS = 0.25  # seconds for a shell command to end after Ctrl-C
 
 _command = partial(dot_command, "Program")
 
@@ -79,7 +79,7 @@ def _shell(shell: Shell, line: str) -> None:
         if code:
             raise_if_interrupted()  # Ctrl-C may have ended it before the wait noticed
     except Cancelled:
-        clock.sleep(_TO_END)  # it got the signal, too
+        clock.sleep(_CHILD_EXIT_SECONDS)  # it got the signal, too
         shell.position.is_done = process.poll() == 0  # then a script is resumed behind it
         process.kill()
         shell.console.say("")  # the terminal shows ^C

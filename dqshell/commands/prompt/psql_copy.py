@@ -6,7 +6,7 @@ import os
 import re
 from contextlib import nullcontext
 
-from ...driver.bulk.insert import SIZE
+from ...driver.bulk.insert import MAX_BATCH_BYTES
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, Refused, interrupted_behind
 from ...import_export.importing.delimited import DelimitedRecords, Separators
 from ...import_export.importing.loading import Loading
@@ -107,7 +107,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     is_in_transaction = session.transaction.in_progress
     with ImportSource.open(path) as source:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
-        is_atomic = is_in_transaction or (os.path.isfile(path) and source.total <= SIZE)
+        is_atomic = is_in_transaction or (os.path.isfile(path) and source.total <= MAX_BATCH_BYTES)
         if not is_atomic:
             console.notice("unlike psql, dqshell commits a large file or a pipe in batches")
         with session.atomic(write=True) if is_atomic else nullcontext():

@@ -61,7 +61,7 @@ def find(name: str, preferences: Preferences) -> str:
     path = Path(directories.newest(directory() / f"{name}.sql")) if _NAME.fullmatch(name) else None
     if path is not None and os.path.exists(path):
         try:
-            return small_files.read(path, small_files.QUOTES_SQL).decode("utf-8")
+            return small_files.read(path, small_files.MAX_FILE_WITH_SQL_BYTES).decode("utf-8")
         except OSError as error:
             raise _cannot("read", path, error) from None
         except UnicodeDecodeError:

@@ -14,10 +14,10 @@ from ...output.recent import RecentStatement
 from ...output.report import shortened
 from .queries import with_values
 
-_WHOLE = 130  # characters up to which a statement is shown in full
+_MAX_UNABRIDGED_CHARACTERS = 130
 # The characters that remain of a longer one: at its beginning, on each side of a difference, and at its end.
-_HEAD, _AROUND, _TAIL = 40, 16, 24
-_LEAST_WIDTH = 20  # of the column with the statements
+_HEAD_CHARACTERS, _CONTEXT_CHARACTERS, _TAIL_CHARACTERS = 40, 16, 24
+_MIN_STATEMENT_COLUMNS = 20
 
 
 def show_recent(console: Console, recent: Sequence[RecentStatement]) -> None:
@@ -62,7 +62,7 @@ def _lines(recent: Sequence[RecentStatement], texts: Sequence[str], width: int) 
         if done.node != node:
             node = done.node
             yield f"on {node}:" if node else "not sent to a node:"
-        for line in wrap(safe(text), max(width - len(title) - 1, _LEAST_WIDTH), break_on_hyphens=False):
+        for line in wrap(safe(text), max(width - len(title) - 1, _MIN_STATEMENT_COLUMNS), break_on_hyphens=False):
             yield before + line
             before = " " * len(title)
 
@@ -70,14 +70,14 @@ def _lines(recent: Sequence[RecentStatement], texts: Sequence[str], width: int) 
 def abridged(statements: Sequence[str]) -> list[str]:
     """Each statement on one line. A long one keeps its ends, and the place where it first differs from each other."""
     texts = [re.sub(r"\n\s*", " ", statement) for statement in statements]
-    return [text if len(text) <= _WHOLE else _abridge(text, texts) for text in texts]
+    return [text if len(text) <= _MAX_UNABRIDGED_CHARACTERS else _abridge(text, texts) for text in texts]
 
 
 def _abridge(text: str, others: Sequence[str]) -> str:
-    kept = {*range(_HEAD), *range(len(text) - _TAIL, len(text))}
+    kept = {*range(_HEAD_CHARACTERS), *range(len(text) - _TAIL_CHARACTERS, len(text))}
     for other in others:
         place = len(commonprefix([text, other]))  # noqa: RUF071  these are no paths
-        kept.update(range(max(place - _AROUND, 0), min(place + _AROUND, len(text))))
+        kept.update(range(max(place - _CONTEXT_CHARACTERS, 0), min(place + _CONTEXT_CHARACTERS, len(text))))
     # Neighbouring positions have the same distance from their number in the list.
     runs = groupby(enumerate(sorted(kept)), lambda pair: pair[1] - pair[0])
     return " ... ".join("".join(text[position] for _, position in run) for _, run in runs)

@@ -26,8 +26,8 @@ from ..framework.options import data_options, output_options
 from ..framework.parsing import DIRECTORY, Command
 from ..framework.result import Result
 
-_WIDTH = 79
-_MOST_FILES = 10  # damaged files that are described
+_WIDTH_COLUMNS = 79
+_MAX_DESCRIBED_FILES = 10  # damaged files that are described
 _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
 
@@ -151,7 +151,7 @@ def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
     yield from _labelled_rows("databases", databases)
     yield from _labelled_rows("snapshots", _snapshot_rows(inspection))
     yield _labelled_line("log", _describe_log(inspection))
-    width = _WIDTH - len(_labelled_line("", ""))  # what is left beside the labels
+    width = _WIDTH_COLUMNS - len(_labelled_line("", ""))  # what is left beside the labels
     yield from _labelled_rows("past", [[line] for line in wrap(str(reach or ""), width)])
     for note in inspection.notes:
         yield ""
@@ -169,16 +169,16 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
     by_file: dict[str, list[Diagnosis]] = {}
     for diagnosis in inspection.damage:
         by_file.setdefault(diagnosis.finding.file, []).append(diagnosis)
-    for first, *more in islice(by_file.values(), _MOST_FILES):
+    for first, *more in islice(by_file.values(), _MAX_DESCRIBED_FILES):
         yield ""
         yield from _describe_damage(first, len(more))
-    if len(by_file) > _MOST_FILES:
+    if len(by_file) > _MAX_DESCRIBED_FILES:
         yield ""
-        yield f"  DAMAGE in {counted(len(by_file) - _MOST_FILES, 'more file')}; -f json lists all"
+        yield f"  DAMAGE in {counted(len(by_file) - _MAX_DESCRIBED_FILES, 'more file')}; -f json lists all"
     if directory.lost:
         yield ""
         yield f"  Lost: {directory.lost.described()}"
-    for dropped in directory.dropped[:_MOST_FILES]:
+    for dropped in directory.dropped[:_MAX_DESCRIBED_FILES]:
         yield ""
         yield f"  Not in the log: {dropped.described()} of {dropped.file}"
     if any(diagnosis.is_loss for diagnosis in inspection.damage) and directory.last.index:
@@ -191,7 +191,7 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
 def _snapshot_rows(inspection: Inspection) -> list[tuple[str, str, str]]:
     """The rows for the snapshots, newest first. Nodes keep two."""
     rows = []
-    for snapshot in reversed(inspection.directory.snapshots[-_MOST_FILES:]):
+    for snapshot in reversed(inspection.directory.snapshots[-_MAX_DESCRIBED_FILES:]):
         flaw = "dqlite 1.18.3 and 1.18.4 cannot load it" if snapshot.wal else ""
         rows.append((f"up to entry {snapshot.index}", readable_size(snapshot.size), flaw))
     return rows
@@ -254,7 +254,12 @@ def _sentence(text: str) -> str:
 
 def _paragraph(text: str, indent: str) -> list[str]:
     return wrap(
-        text, _WIDTH, initial_indent=indent, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+        text,
+        _WIDTH_COLUMNS,
+        initial_indent=indent,
+        subsequent_indent=indent,
+        break_long_words=False,
+        break_on_hyphens=False,
     )
 
 

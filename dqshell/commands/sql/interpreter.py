@@ -45,10 +45,10 @@ if TYPE_CHECKING:
     from ..framework.dot_command import DotCommandSpec
 
 
-_BEGINNING = 4000  # characters of the input by which a script for another database is recognized
-_MAX_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
+_DIALECT_SAMPLE_CHARACTERS = 4000  # characters of the input by which a script for another database is recognized
+_MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 _GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands, if they have arguments
-_LOOKAHEAD = 400  # following items that a statement is told about
+_LOOKAHEAD_ITEMS = 400  # following items that a statement is told about
 
 
 class Interpreter:
@@ -170,8 +170,8 @@ class Interpreter:
 
     def run_lines(self, lines: BinaryIO | Iterable[bytes], name: str = "") -> bool:
         """Run a script of any length. `name` is shown before line numbers. Otherwise as `run`."""
-        if self._depth == _MAX_DEPTH:
-            raise InterfaceError(f"{name}: scripts are nested more than {_MAX_DEPTH} deep")
+        if self._depth == _MAX_SCRIPT_DEPTH:
+            raise InterfaceError(f"{name}: scripts are nested more than {_MAX_SCRIPT_DEPTH} deep")
         self._depth += 1
         self._input = lines
         outer, self.script = self.script, name
@@ -204,8 +204,8 @@ class Interpreter:
         self.resuming.enter(source := Source(pieces, file or "", None if isinstance(pieces, list) else self._input))
         try:
             for piece, items in source:
-                if len(self._beginning) < _BEGINNING:
-                    self._add_to_beginning(piece[:_BEGINNING])
+                if len(self._beginning) < _DIALECT_SAMPLE_CHARACTERS:
+                    self._add_to_beginning(piece[:_DIALECT_SAMPLE_CHARACTERS])
                 if not self._run_items(items, file, len(piece)):
                     return False
         except (IncompleteStatement, UnreadableScript) as error:
@@ -233,7 +233,7 @@ class Interpreter:
         index = 0
         while index < len(items):
             batch = None if self.position.number < self.position.first else self._executor.batch(items, index)
-            behind = items[index + 1 : index + 1 + _LOOKAHEAD]
+            behind = items[index + 1 : index + 1 + _LOOKAHEAD_ITEMS]
             if not self._run_item(items[index], batch, file, behind):
                 if not self.reads_script:  # in a script, nobody expects them to run
                     self.left_out += items[index + 1 :]

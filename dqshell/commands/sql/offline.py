@@ -31,7 +31,7 @@ from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
 from ..recovery.ways_to_members import ways_to_members
 
-_ROWS_SHOWN = 20  # changed rows that are listed before the question
+_MAX_SHOWN_ROWS = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
 
 
@@ -156,10 +156,10 @@ class Offline:
             return
         directory = log.place.shown
         rows = lines_of(amendment.changes())
-        for line in rows[:_ROWS_SHOWN]:
+        for line in rows[:_MAX_SHOWN_ROWS]:
             console.notice(line)
-        if len(rows) > _ROWS_SHOWN:
-            console.notice(f"and {len(rows) - _ROWS_SHOWN} more rows")
+        if len(rows) > _MAX_SHOWN_ROWS:
+            console.notice(f"and {len(rows) - _MAX_SHOWN_ROWS} more rows")
         if not rows:
             console.notice(f"no row is changed, but {len(amendment.pages)} pages of the database are")
         if amendment.shrinks and not unsafe:

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from ..framework.dot_command import DotCommandSpec
 
 
-_GLANCE = 0.3  # seconds to find a leader who can say that a database is new
+_LEADER_SEARCH_SECONDS = 0.3  # seconds to find a leader who can say that a database is new
 _BEGIN = """To begin:
   dqshell sandbox                    try everything on a throw-away cluster
   dqshell -s 10.0.0.1:9001 nodes     show your cluster
@@ -271,7 +271,7 @@ def _usual_database(call: Call) -> str:
     if not names:
         with suppress(Error):
             search = Search(call.target.addresses, call.target.network, cluster=call.target.cluster)
-            with search.run(_GLANCE, at_most=_GLANCE):
+            with search.run(_LEADER_SEARCH_SECONDS, at_most=_LEADER_SEARCH_SECONDS):
                 names = call.known_databases().names(search.members)
     return names[0] if len(names) == 1 else "DATABASE"
 
@@ -288,7 +288,11 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
     if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
     # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
-    wait, at_most = (session.limits.wait, session.limits.patience) if error or is_idle else (_GLANCE, _GLANCE)
+    wait, at_most = (
+        (session.limits.wait, session.limits.patience)
+        if error or is_idle
+        else (_LEADER_SEARCH_SECONDS, _LEADER_SEARCH_SECONDS)
+    )
     try:
         search = Search(session.addresses, session.network, cluster=session.cluster)
         with search.run(wait, at_most=at_most) as leader:

@@ -31,10 +31,11 @@ from .pack import Pack, size_of
 _log = Logger(__name__)
 
 
-ROWS, SIZE = 10_000, 1 << 20  # limits of a batch, far below the size at which old servers lose the leadership
-CAREFUL_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
+# Limits of a batch, far below the size at which old servers lose the leadership.
+MAX_BATCH_ROWS, MAX_BATCH_BYTES = 10_000, 1 << 20
+MAX_CAREFUL_BATCH_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
 
-_ROWS_YIELDED = 100  # SQLITE_ROW
+_SQLITE_ROW = 100
 
 
 class Bulk:
@@ -73,8 +74,8 @@ class Bulk:
         width: int = 0,
         around: tuple[str, str] | None = None,
         defaults: Mapping[int, str] | None = None,
-        rows: int = ROWS,
-        size: int = SIZE,
+        rows: int = MAX_BATCH_ROWS,
+        size: int = MAX_BATCH_BYTES,
         reject: Callable[[Rejected], object] | None = None,
         careless: bool = False,
         is_view: bool = False,
@@ -110,7 +111,7 @@ class Bulk:
             except ReadCutOff as error:
                 attempts.failed(error)
             except ProgrammingError as error:
-                if error.code != _ROWS_YIELDED:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
+                if error.code != _SQLITE_ROW:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
                     raise
                 return
 
@@ -167,7 +168,7 @@ class Bulk:
         except BadRow:
             _log.info("a batch has a bad row, and was rolled back; looking for that row")
             # Finding the bad rows takes long, so do it in small transactions that let other writers in.
-            few = max(CAREFUL_ROWS // self._insert.most, 1)
+            few = max(MAX_CAREFUL_BATCH_ROWS // self._insert.most, 1)
             for begin in range(0, len(packs), few):
                 self._commit(packs[begin : begin + few], careful=True)
 

@@ -19,7 +19,7 @@ from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject, SchemaReader
 from ...sqltext.target import StatementTarget
 from ...sqltext.tokens import tokens
 from ..quirks.declared_types import SchemaQuery
-from ..quirks.releases import OURS
+from ..quirks.releases import OUR_NAME_PREFIX
 from ..sessions.session import Session
 
 
@@ -35,7 +35,7 @@ def can_join(session: Session, target: StatementTarget, updates: bool = False) -
         return False
     schema = schema_of(session)
     # Our own triggers only look at the new row.
-    objects = [entry for entry in schema.objects(table=target.name) if not entry.name.startswith(OURS)]
+    objects = [entry for entry in schema.objects(table=target.name) if not entry.name.startswith(OUR_NAME_PREFIX)]
     if any(entry.kind in ("trigger", "view") for entry in objects):
         return False
     tables = [entry for entry in objects if entry.kind == "table"]  # a temporary one may have the same name

@@ -108,7 +108,7 @@ class JoinedPack(Pack):
         return Encoded.joined(data, self.separator, bytes(codes), reals) or Encoded(self.values)
 
 
-_TOGETHER = "dqshell_together"  # a savepoint
+_SAVEPOINT = "dqshell_together"
 
 
 class OneRequest(BulkWork):
@@ -123,7 +123,7 @@ class OneRequest(BulkWork):
         self.texts = texts
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
-        sql = f"SAVEPOINT {_TOGETHER};" + ";".join(self.texts) + f";RELEASE {_TOGETHER}"
+        sql = f"SAVEPOINT {_SAVEPOINT};" + ";".join(self.texts) + f";RELEASE {_SAVEPOINT}"
         try:
             connection.exec(sql, reply_timeout=reply_timeout())
         except DatabaseError as error:
@@ -146,7 +146,7 @@ class OneRequest(BulkWork):
 
     def _take_back(self, connection: Connection) -> None:
         try:
-            connection.exec(f"ROLLBACK TO {_TOGETHER};RELEASE {_TOGETHER}")
+            connection.exec(f"ROLLBACK TO {_SAVEPOINT};RELEASE {_SAVEPOINT}")
         except ProgrammingError:
             pass  # no such savepoint: nothing was run, or the error ended the whole transaction
 

@@ -24,11 +24,11 @@ from .plan import read_plan
 from .samples import Samples
 from .table_sizes import sizing
 
-_FEW = 500_000  # rows; an upper bound below this is not worth the requests for samples
-_HUGE = 20_000_000  # combinations that are examined
-_HUGE_IF_KEPT = 1_500_000  # those that are sorted, written or sent, which takes far longer
+_MAX_UNSAMPLED_ROWS = 500_000  # an upper bound below this is not worth the requests for samples
+_MAX_EXAMINED_COMBINATIONS = 20_000_000
+_MAX_KEPT_COMBINATIONS = 1_500_000  # those that are sorted, written or sent, which takes far longer
 _ROUNDS_OF_SAMPLES = 2  # the first answers tell which index can count rows, and which other columns matter
-_LONGEST_VALUE = 1000  # characters
+_MAX_VALUE_CHARACTERS = 1000
 
 
 class Estimate(NamedTuple):
@@ -79,7 +79,7 @@ def _judge(queries: Queries, outline: Outline) -> Estimate:
     plan = read_plan(steps)
     rows = {table: size for table, [(size,)] in zip(stored, sizes, strict=True)}
     nests = Nests(plan, outline, rows, None)
-    if nests.work.examined > _FEW:
+    if nests.work.examined > _MAX_UNSAMPLED_ROWS:
         samples = Samples(rows)
         for _ in range(_ROUNDS_OF_SAMPLES):
             Nests(plan, outline, rows, samples)  # only to learn which samples it needs
@@ -89,7 +89,9 @@ def _judge(queries: Queries, outline: Outline) -> Estimate:
 
     loops = [(step, tables[step.label]) for step in work.nest if step.label in tables]
     joined = [(table.name, rows[table]) for step, table in loops if not is_lookup(step, table)]
-    is_long = work.examined > _HUGE or (len(loops) > 1 and max(work.sorted, work.result) > _HUGE_IF_KEPT)
+    is_long = work.examined > _MAX_EXAMINED_COMBINATIONS or (
+        len(loops) > 1 and max(work.sorted, work.result) > _MAX_KEPT_COMBINATIONS
+    )
     multiplies = work.peak > 3 * max(rows.values(), default=0)
     return Estimate(work.examined, tuple(joined), is_long and multiplies)
 
@@ -102,6 +104,6 @@ def _with_values(statement: Statement, params: Sequence[Value]) -> Statement:
 def _literal(value: Value) -> str:
     if isinstance(value, (int, float)) and isfinite(value):
         return str(value)
-    if isinstance(value, str) and len(value) < _LONGEST_VALUE and value.isprintable():
+    if isinstance(value, str) and len(value) < _MAX_VALUE_CHARACTERS and value.isprintable():
         return text_literal(value)
     return "abs(0)"  # stands for an unknown value: SQLite can search an index for it, but it is no literal

@@ -12,7 +12,7 @@ from .outline import Source
 from .plan import Step
 from .samples import Samples
 
-GUESS = 10  # rows for a value where nothing can be measured; SQLite assumes the same
+GUESSED_ROWS = 10  # rows for a value where nothing can be measured; SQLite assumes the same
 
 
 class Loop(NamedTuple):
@@ -95,7 +95,7 @@ def rows_for_a_value(source: Source, columns: list[str], size: int, samples: Sam
     """How many rows a search of these columns finds, for values that come from the loops around it."""
     assert source.table is not None
     if not all(map(source.table.has, columns)):
-        return GUESS  # an index on an expression
+        return GUESSED_ROWS  # an index on an expression
     spread = samples.spread(source.table, columns)
     # If some values prevail on both sides of a join, they are probably the same, and are searched for most often.
     skew = 1.0

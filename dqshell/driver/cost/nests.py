@@ -10,14 +10,14 @@ from math import inf, prod, sqrt
 
 from ...sqltext.conditions import Condition
 from .catalog import StoredTable
-from .loops import GUESS, Context, Loop, measured, rows_for_a_value, upper_bound
+from .loops import GUESSED_ROWS, Context, Loop, measured, rows_for_a_value, upper_bound
 from .outline import Outline, Select, Source
 from .plan import Step
 from .samples import Samples
 
 _SMALL_TABLES = frozenset("json_each json_tree jsonb_each jsonb_tree sqlite_temp_master sqlite_temp_schema".split())
 _CONSTANT_ROWS = re.compile(r"SCAN (?:CONSTANT ROW|(\d+)(?: CONSTANT ROWS?|-ROW VALUES CLAUSE))")
-_MOST = 1e30  # rows; keeps products finite
+_MAX_ESTIMATED_ROWS = 1e30  # keeps products finite
 
 
 @dataclass
@@ -53,7 +53,7 @@ class _Nest:
     def enter(self, loop: Loop) -> None:
         visited = max(loop.visited, 1)  # even a search that finds nothing is work
         self.repeated.add(Work(visited, peak=visited), max(self.rows, 1), self.loops)
-        self.rows = min(self.rows * loop.passed, _MOST)
+        self.rows = min(self.rows * loop.passed, _MAX_ESTIMATED_ROWS)
 
 
 class Nests:
@@ -197,7 +197,7 @@ class Nests:
             rows = self._made[label].result
             return self._searched(step, label, context) if step.terms and self._samples else rows
         name = source.name if source else ""
-        return GUESS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
+        return GUESSED_ROWS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
 
     def _searched(self, step: Step, label: str, context: Context) -> float:
         """The rows of a subquery that have one value. Unless its columns are a table's, they are taken for a key."""

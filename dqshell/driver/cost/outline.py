@@ -23,7 +23,7 @@ _AGGREGATES = frozenset(
     "avg count group_concat string_agg sum total median percentile percentile_cont percentile_disc "
     "json_group_array json_group_object jsonb_group_array jsonb_group_object".split()
 )
-_MOST_SOURCES = 1000  # views of views can multiply without bounds
+_MAX_SOURCES = 1000  # views of views can multiply without bounds
 
 
 class TooComplex(Exception):
@@ -164,7 +164,7 @@ class Outline:
 
     def _source(self, nodes: list[Node], select: Select, scope: _Scope, outside: _Scope) -> None:
         """Read `[schema.]name [(arguments)] [[AS] alias]`, or the same for a subquery, and put in the label."""
-        if len(self.sources) > _MOST_SOURCES:
+        if len(self.sources) > _MAX_SOURCES:
             raise TooComplex
         end = 3 if word_at(nodes[:-1], 1) == "." else 1
         source = Source(next(self._labels), select, nodes[end - 1].name)

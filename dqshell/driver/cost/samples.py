@@ -12,13 +12,13 @@ from typing import NamedTuple
 from ...sqltext.conditions import Condition
 from ...sqltext.quoting import quoted
 from .catalog import Queries, StoredTable
-from .table_sizes import COUNTED, counting
+from .table_sizes import MAX_COUNTED_ROWS, counting
 
-_COMPARED = 1_000  # rows at each end whose values are compared
-_SCATTERED = 500  # rows from all over a table; each costs the server a page
-_TESTED = 10_000  # rows at each end that the server tests
+_COMPARED_ROWS = 1_000  # rows at each end whose values are compared
+_SCATTERED_ROWS = 500  # rows from all over a table; each costs the server a page
+_TESTED_ROWS = 10_000  # rows at each end that the server tests
 _SAMPLED_BYTES = 500_000  # that the expressions read in one sample
-_LONGEST_VALUE_BYTES = 20_000  # a sample ends before a longer one, because LIKE or instr() may take quadratic time
+_MAX_VALUE_BYTES = 20_000  # a sample ends before a longer one, because LIKE or instr() may take quadratic time
 _USUAL_TEST_CHARACTERS = 200  # longer tests get a smaller sample
 _SEEKING = frozenset(("=", "==", "<", "<=", ">", ">=", "IS", "IN", "BETWEEN"))
 # What is added up over the values of a sample. `head`, `tail` and `apart` count the first, the last and the scattered
@@ -72,11 +72,13 @@ class Samples:
             f"CAST(substr({name}, 1, 24) || substr({name}, 25 + max(0, length({name}) - 48)) AS TEXT)"
             for name in map(quoted, columns)
         )
-        places = self._ends(table, _COMPARED)
+        places = self._ends(table, _COMPARED_ROWS)
         common_tables = []  # as subqueries, they would be too deep for the parser of older SQLite
-        if table.rowid and size > 2 * _COMPARED:
+        if table.rowid and size > 2 * _COMPARED_ROWS:
             common_tables.append(_scattered(table, size))
-            places.append((f"{table.sql} WHERE {table.rowid} IN scattered ORDER BY {table.rowid} DESC", _SCATTERED))
+            places.append(
+                (f"{table.sql} WHERE {table.rowid} IN scattered ORDER BY {table.rowid} DESC", _SCATTERED_ROWS)
+            )
         samples = [_sample(f"substr(CAST({value} AS BLOB), 1, 200)", columns, *place) for place in places]
         common_tables += [f"sample{place} AS ({sql})" for place, sql in enumerate(samples)]
         rows = " UNION ALL ".join(f"SELECT {place} AS place, x FROM sample{place}" for place in range(len(samples)))
@@ -93,10 +95,10 @@ class Samples:
             return size
         columns = sorted({column.name for test in tests for column in test.columns if column})
         share = min(_USUAL_TEST_CHARACTERS / len(_all_of(tests)), 1)
-        ends = [_sample(f"1 AND {_all_of(tests)}", columns, *end, share) for end in self._ends(table, _TESTED)]
+        ends = [_sample(f"1 AND {_all_of(tests)}", columns, *end, share) for end in self._ends(table, _TESTED_ROWS)]
         counts = [totals for end in ends if (totals := self._totals(["x", "1"], end))]
         rows = _passing(counts, size)
-        if counts and len(tests) > 1 and sum(tested for _, tested in counts) < min(size, _COMPARED):
+        if counts and len(tests) > 1 and sum(tested for _, tested in counts) < min(size, _COMPARED_ROWS):
             # The long values of one column must not hide what the tests of the others tell.
             return min(rows, *(self.passing(table, [test]) for test in tests))
         return rows
@@ -104,7 +106,7 @@ class Samples:
     def found(self, table: StoredTable, tests: Sequence[Condition]) -> float:
         """The same for tests that an index may answer. In a large table, that is more exact than a sample."""
         size = self._sizes[table]
-        if not tests or size <= 2 * _COMPARED or any(test.operator not in _SEEKING for test in tests):
+        if not tests or size <= 2 * _COMPARED_ROWS or any(test.operator not in _SEEKING for test in tests):
             return self.passing(table, tests)
         rows = f"{table.sql} WHERE {_all_of(tests)}"
         plan = self._plans.setdefault(f"EXPLAIN QUERY PLAN SELECT 1 FROM {rows}", "")
@@ -113,9 +115,9 @@ class Samples:
         if plan.count("?") < len(tests) or "ANY(" in plan:
             return self.passing(table, tests)
         # The count stops at a limit. No round trip is left to ask for a sample after that.
-        sampled = self.passing(table, tests) if size > COUNTED else 0
+        sampled = self.passing(table, tests) if size > MAX_COUNTED_ROWS else 0
         [count] = self._numbers.setdefault(counting(rows), []) or [size]
-        return count if count < COUNTED else max(count, sampled)
+        return count if count < MAX_COUNTED_ROWS else max(count, sampled)
 
     def _totals(self, expressions: Iterable[str], query: str) -> list[float]:
         """The sum of each expression over the rows of a query; none before they are fetched."""
@@ -141,9 +143,9 @@ def _scattered(table: StoredTable, size: int) -> str:
     Steps by the golden ratio cover them evenly, and are in step with no pattern in the data.
     """
     rowid, ids = table.rowid, f"SELECT {table.rowid} FROM {table.sql}"
-    first, last, late = (f"({ids} ORDER BY 1 {end})" for end in ("", "DESC", f"DESC LIMIT 1 OFFSET {_COMPARED}"))
-    span = f"min(({last} - {late}) * {size / _COMPARED}, {last} - {first})"
-    return f"""steps(n) AS (SELECT 0 UNION ALL SELECT (n + 618034) % 1000000 FROM steps LIMIT {_SCATTERED}),
+    first, last, late = (f"({ids} ORDER BY 1 {end})" for end in ("", "DESC", f"DESC LIMIT 1 OFFSET {_COMPARED_ROWS}"))
+    span = f"min(({last} - {late}) * {size / _COMPARED_ROWS}, {last} - {first})"
+    return f"""steps(n) AS (SELECT 0 UNION ALL SELECT (n + 618034) % 1000000 FROM steps LIMIT {_SCATTERED_ROWS}),
         targets(dqshell_target) AS (SELECT {last} - CAST(n / 1e6 * {span} AS INT) FROM steps),
         scattered AS MATERIALIZED (SELECT ({ids} WHERE {rowid} <= dqshell_target ORDER BY 1 DESC) FROM targets)"""
 
@@ -157,10 +159,10 @@ def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share
     lengths = f"(SELECT {length} AS bytes FROM {rows} LIMIT {most})"
     limit = _SAMPLED_BYTES * share
     # To add up is slow, and only needed if some value is longer than its equal part.
-    has_long = f"EXISTS (SELECT 1 FROM {lengths} WHERE bytes > {min(limit / max(most, 1), _LONGEST_VALUE_BYTES)})"
+    has_long = f"EXISTS (SELECT 1 FROM {lengths} WHERE bytes > {min(limit / max(most, 1), _MAX_VALUE_BYTES)})"
     sums = f"""SELECT bytes, count(*) OVER w - 1 AS earlier, sum(bytes) OVER w AS so_far
         FROM {lengths} WINDOW w AS (ROWS UNBOUNDED PRECEDING)"""
-    fitting = f"SELECT earlier FROM ({sums}) WHERE so_far > {limit} OR bytes > {_LONGEST_VALUE_BYTES}"
+    fitting = f"SELECT earlier FROM ({sums}) WHERE so_far > {limit} OR bytes > {_MAX_VALUE_BYTES}"
     return f"SELECT {expression} AS x FROM {rows} LIMIT coalesce(CASE WHEN {has_long} THEN ({fitting}) END, {most})"
 
 
@@ -186,7 +188,7 @@ def _spread(totals: dict[str, float], size: int) -> Spread:
     # From the chance that two rows have the same value. One that is frequent at both ends is so in the whole table.
     in_sample = totals["pairs"] / rows**2 * different
     across = 4 * totals["pairs across"] / rows**2 * values
-    scattered = totals["scattered pairs"] / _SCATTERED**2 * size / average
+    scattered = totals["scattered pairs"] / _SCATTERED_ROWS**2 * size / average
     return Spread(values, average, max(in_sample, across, scattered))
 
 

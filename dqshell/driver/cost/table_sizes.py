@@ -6,9 +6,9 @@ from ...sqltext.quoting import fold, text_literal
 from ...sqltext.schema import Query
 from .catalog import Catalog, StoredTable, one_by_one
 
-COUNTED = 100_000  # rows; to count them takes a few milliseconds
-_COUNTED_IN_DOUBT = 2_000_000  # where the rowids do not tell the size
-_ROWS_IN_A_PAGE = 600  # at most
+MAX_COUNTED_ROWS = 100_000  # to count them takes a few milliseconds
+_MAX_COUNTED_ROWS_IN_DOUBT = 2_000_000  # where the rowids do not tell the size
+_MAX_ROWS_PER_PAGE = 600
 
 
 def table_rows(query: Query, table: str) -> int:
@@ -20,11 +20,11 @@ def table_rows(query: Query, table: str) -> int:
 
 def sizing(table: StoredTable) -> str:
     """A query for that number. The server evaluates only as much of it as the table needs."""
-    large = f"coalesce(({_from_rowids(table)}), ({counting(table.sql, _COUNTED_IN_DOUBT)}))"
-    return f"SELECT coalesce(nullif(({counting(table.sql)}), {COUNTED}), {large}) AS size"
+    large = f"coalesce(({_from_rowids(table)}), ({counting(table.sql, _MAX_COUNTED_ROWS_IN_DOUBT)}))"
+    return f"SELECT coalesce(nullif(({counting(table.sql)}), {MAX_COUNTED_ROWS}), {large}) AS size"
 
 
-def counting(rows: str, most: int = COUNTED) -> str:
+def counting(rows: str, most: int = MAX_COUNTED_ROWS) -> str:
     """A query that counts up to a limit. `rows` is what follows its FROM."""
     return f"SELECT count(*) FROM (SELECT 1 FROM {rows} LIMIT {most})"
 
@@ -36,11 +36,11 @@ def _from_rowids(table: StoredTable) -> str:
     first, early, last, late = (
         f"total((SELECT {table.rowid} FROM {table.sql} ORDER BY 1 {order} LIMIT 1 OFFSET {offset}))"
         for order in ("ASC", "DESC")
-        for offset in (0, COUNTED // 10)
+        for offset in (0, MAX_COUNTED_ROWS // 10)
     )
-    rows = f"CAST(span / max(head, tail) * {COUNTED // 10} AS INT)"
+    rows = f"CAST(span / max(head, tail) * {MAX_COUNTED_ROWS // 10} AS INT)"
     # A gap in the middle can give more rows than there is room for.
-    room = f"{_ROWS_IN_A_PAGE} * (SELECT * FROM pragma_page_count({text_literal(table.schema)}))"
-    return f"""SELECT max({rows}, {COUNTED})
+    room = f"{_MAX_ROWS_PER_PAGE} * (SELECT * FROM pragma_page_count({text_literal(table.schema)}))"
+    return f"""SELECT max({rows}, {MAX_COUNTED_ROWS})
         FROM (SELECT {last} - {first} + 1 AS span, {early} - {first} AS head, {last} - {late} AS tail)
         WHERE max(head, tail) < 2 * min(head, tail) AND {rows} < {room}"""

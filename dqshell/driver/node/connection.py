@@ -48,7 +48,7 @@ _P = ParamSpec("_P")
 _T = TypeVar("_T")
 
 _IN_CHECKPOINT = 5, "checkpoint in progress"  # the code and the text of the refusal
-_PAUSE = 0.002  # seconds before a refused request is sent again
+_RETRY_PAUSE_SECONDS = 0.002  # seconds before a refused request is sent again
 
 
 def _waits_for_checkpoint(
@@ -73,7 +73,7 @@ def _waits_for_checkpoint(
                 if not isinstance(answer, messages.Failure) or (answer.code, answer.message) != _IN_CHECKPOINT:
                     return answer
             try:
-                deadline.pause(_PAUSE)
+                deadline.pause(_RETRY_PAUSE_SECONDS)
             except BaseException:
                 connection.close()  # as after an interrupt of any other wait for the node
                 raise

@@ -10,7 +10,7 @@ from __future__ import annotations
 from ...errors import ConnectionDropped, Error, NoAnswer, ReadCutOff
 from ...system.shell_command import shell_command
 
-LARGE_COPY = 1 << 24  # bytes; a smaller copy takes a node only milliseconds, and little memory
+LARGE_COPY_BYTES = 1 << 24  # a smaller copy takes a node only milliseconds, and little memory
 
 
 def may_ask_another(error: Error) -> bool:
@@ -24,7 +24,7 @@ def during_copy(error: Error, size: int | None) -> Error:
     A node makes the copy in memory, and does nothing else meanwhile. So silence during a large one counts as a crash.
     """
     is_silent = isinstance(error, NoAnswer) and not isinstance(error, ConnectionDropped)
-    if is_silent and (size is None or size >= LARGE_COPY):
+    if is_silent and (size is None or size >= LARGE_COPY_BYTES):
         return error.amended(may_have_crashed=True)
     return error
 

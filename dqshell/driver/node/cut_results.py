@@ -37,10 +37,10 @@ from .restart_marker import RestartMark, set_mark
 
 _log = Logger(__name__)
 
-_QUIET = 0.5  # seconds for which discarding needs no message
-_STEP = 1.0  # seconds for each step of marking the node
-_SMALL = 2.0  # seconds to wait for a query whose result is small: only its end matters
-_STALLED = 2.0  # seconds without rows after which they no longer count as flowing
+_NOTICE_AFTER_SECONDS = 0.5
+_MARKING_STEP_SECONDS = 1.0
+_SMALL_RESULT_WAIT_SECONDS = 2.0  # seconds to wait for a query whose result is small: only its end matters
+_STALLED_AFTER_SECONDS = 2.0  # seconds without rows after which they no longer count as flowing
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
 _KILL = "restart that node with kill -9"
 _HARM = "The query stays open: it may keep the database locked, or crash the node later"
@@ -76,7 +76,7 @@ class Cleanup:
     def patience(self, silent: float) -> float:
         if silent > SILENCE or (silent > self.limits.step and self.is_deposed()):
             raise NoAnswer(f"no answer for {silent:.0f} s")
-        return _STEP
+        return _MARKING_STEP_SECONDS
 
     def close(self, connection: Connection, failure: Error | None) -> None:
         _Rest(self, connection, failure).finish()
@@ -154,7 +154,7 @@ class _Rest:
 
     @property
     def _is_flowing(self) -> bool:
-        return self._connection.is_streaming and clock.monotonic() - self._connection.last_used < _STALLED
+        return self._connection.is_streaming and clock.monotonic() - self._connection.last_used < _STALLED_AFTER_SECONDS
 
     @property
     def harmless_end(self) -> str:
@@ -170,16 +170,16 @@ class _Rest:
             return max(limits.discard, SILENCE)
         if self._connection.is_streaming:
             return limits.discard
-        return min(limits.patience, _SMALL) if self._is_small else limits.patience
+        return min(limits.patience, _SMALL_RESULT_WAIT_SECONDS) if self._is_small else limits.patience
 
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive."""
-        is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _QUIET
+        is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _NOTICE_AFTER_SECONDS
         if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
             self._failure = NoAnswer("another node has taken over")
         if self._failure is None:
             try:
-                return self._connection.discard(_QUIET)
+                return self._connection.discard(_NOTICE_AFTER_SECONDS)
             except ConnectionLost as failure:
                 self._failure = failure
         self._after_failure(self._failure)
@@ -285,7 +285,10 @@ class _Rest:
         connection = self._connection
         node = connection.address
         if connection.is_streaming:
-            with suppress(Error, KeyboardInterrupt), Connection.connect(node, _STEP, connection.dial) as another:
+            with (
+                suppress(Error, KeyboardInterrupt),
+                Connection.connect(node, _MARKING_STEP_SECONDS, connection.dial) as another,
+            ):
                 set_mark(another, RestartMark.CUT_RESULT)
             problem = f"a result was cut off, because {why}. {_HARM}. To end it"
         elif self._is_small:

@@ -28,7 +28,7 @@ from ...wire.messages import Describe, encode
 from ..transport.stream import Stream
 from ..transport.tcp import GIVEN_UP
 from .signals import is_from_handler
-from .silence import LOOK_AGAIN, Inquiry, Silence
+from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
 from .spool import Spool, is_last
 
 if TYPE_CHECKING:
@@ -41,11 +41,11 @@ TRACE_VARIABLE = "DQSHELL_TRACE"
 # Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
 Patience = Callable[[float], float]
 
-_BUFFER_SIZE = 1 << 18
-_PAGE, _SECONDS_A_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
+_BUFFER_BYTES = 1 << 18
+_PAGE_BYTES, _SECONDS_PER_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
 _DROPPED = "the network loses the packets of this connection"
-_LARGE = 536  # bytes; every link passes a request up to this size in one packet
-_ROUND = 1 << 22  # bytes that `read_on` stores at most
+_ONE_PACKET_BYTES = 536  # every link passes a request up to this size in one packet
+_MAX_READ_AHEAD_BYTES = 1 << 22  # bytes that `read_on` stores at most
 # The header of the answer to DESCRIBE, and the length of the whole answer.
 _DESCRIBED, _DESCRIBED_LENGTH = encode_frame(METADATA, 0, bytes(16))[:8], 24
 
@@ -125,7 +125,7 @@ class Exchange:
         self._silence: Silence | None = None
         self._request_size = 0
         self._reader = FrameReader()
-        self._buffer = memoryview(bytearray(_BUFFER_SIZE))
+        self._buffer = memoryview(bytearray(_BUFFER_BYTES))
         self._greeting = HANDSHAKE
         self._awaiting = False  # whether the last request has no complete answer yet
         self._has_queries = False  # whether what was sent last asks for rows
@@ -338,26 +338,28 @@ class Exchange:
     def _wait(self, reply_timeout: Patience | None, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer."""
         if reply_timeout is not None:
-            return min(reply_timeout(silent), LOOK_AGAIN)
+            return min(reply_timeout(silent), CHECK_INTERVAL_SECONDS)
         left = self.timeout - silent
         if left < 0.001:
             tcp = self._stream.tcp
             if tcp is not None and tcp.counters().is_stuck:
                 raise ConnectionDropped(f"no answer within {self.timeout:g} s: {_DROPPED}", node=self.address)
             raise NoAnswer(f"no answer within {self.timeout:g} s", node=self.address)
-        return min(left, LOOK_AGAIN)
+        return min(left, CHECK_INTERVAL_SECONDS)
 
     # Silence.
 
     def _watch(self, reply_timeout: Patience | None, silent: float, is_sent: bool) -> float:
         """Check the network after `silent` seconds without data. Returns how many of them count, since a slow link is
         not a silent node. Raises ConnectionDropped."""
-        silence = self._silence = self._silence or Silence(self._stream.tcp, self._step, min(silent, LOOK_AGAIN))
+        silence = self._silence = self._silence or Silence(
+            self._stream.tcp, self._step, min(silent, CHECK_INTERVAL_SECONDS)
+        )
         try:
             if silence.has_moved():
                 return silent if reply_timeout is None else 0.0
-            goes_on = is_sent and (reply_timeout is not None or self.timeout - silent > LOOK_AGAIN)
-            delay = self._request_size // _PAGE * _SECONDS_A_PAGE
+            goes_on = is_sent and (reply_timeout is not None or self.timeout - silent > CHECK_INTERVAL_SECONDS)
+            delay = self._request_size // _PAGE_BYTES * _SECONDS_PER_PAGE
             if goes_on and silence.is_time_to_inquire(delay) and (inquiry := self._inquiry()):
                 silence.inquire(inquiry)
         except OSError as error:
@@ -376,7 +378,12 @@ class Exchange:
         """
         lost, tcp = self._lost(error), self._stream.tcp
         with suppress(OSError):
-            if tcp and self._request_size > _LARGE and tcp.counters().retransmits and tcp.is_peer_reachable():
+            if (
+                tcp
+                and self._request_size > _ONE_PACKET_BYTES
+                and tcp.counters().retransmits
+                and tcp.is_peer_reachable()
+            ):
                 tcp.discard_at_end(True)
                 return lost.amended(reason=f"{lost.reason}, or all large ones (check the MTU)")
         return lost
@@ -412,7 +419,7 @@ class Exchange:
         Raises OSError if there is no room, and Error if the connection has failed. Neither closes it, or loses a frame.
         """
         spool = self._spool = self._spool or Spool()
-        left = _ROUND
+        left = _MAX_READ_AHEAD_BYTES
         while self.has_unread_results and left > 0:
             frame = self._reader.next_frame()
             if frame is None:
@@ -447,7 +454,7 @@ class Exchange:
                 return False
             self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
             self.discarded += len(data)
-            self.is_streaming = self.is_streaming or self.discarded >= _PAGE
+            self.is_streaming = self.is_streaming or self.discarded >= _PAGE_BYTES
             self.last_used = clock.monotonic()
         return True
 

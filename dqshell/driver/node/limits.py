@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
-_SHORTEST_LIMIT = 0.5  # seconds; even a healthy cluster may need that long
+_MIN_LIMIT_SECONDS = 0.5  # even a healthy cluster may need that long
 
 
 def patience(wait: float, step: float) -> float:
@@ -13,7 +13,7 @@ def patience(wait: float, step: float) -> float:
 
     That is `wait`, too. But a wait of 0, or nearly 0, only says not to wait for an election, and leaves them a `step`.
     """
-    return wait if wait >= _SHORTEST_LIMIT else max(wait, step)
+    return wait if wait >= _MIN_LIMIT_SECONDS else max(wait, step)
 
 
 @dataclass(eq=False)  # without slots, so that an older pickle gets the defaults of newer fields
@@ -43,4 +43,4 @@ class Limits:
     @property
     def discard(self) -> float:
         """For the rest of a result that nobody wants. It is generous, because to give up costs a node's restart."""
-        return 10 * max(self.wait, _SHORTEST_LIMIT)
+        return 10 * max(self.wait, _MIN_LIMIT_SECONDS)

@@ -19,7 +19,7 @@ from ...system import clock
 from ...system.threads import Inbox
 from ..transport.tcp import Tcp
 
-LOOK_AGAIN = 1.0  # seconds between two checks
+CHECK_INTERVAL_SECONDS = 1.0
 
 # Asks the node on other connections, for some seconds. Returns what the network has lost, or "".
 Inquiry = Callable[[], str]

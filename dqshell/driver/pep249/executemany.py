@@ -37,7 +37,7 @@ _SUBQUERY = frozenset(("SELECT", "IN"))  # a statement evaluates it only once, f
 
 _log = Logger(__name__)
 
-_FEW = 4  # rows that take less time one by one than the question whether they can be joined
+_MAX_UNJOINED_ROWS = 4  # rows that take less time one by one than the question whether they can be joined
 
 
 class ManyRows:
@@ -95,7 +95,7 @@ class ManyRows:
     def _run(self, rows: Iterable[Any], is_part: bool) -> None:
         left = iter(rows)
         is_list = isinstance(rows, (list, tuple))
-        are_few = isinstance(rows, (list, tuple)) and len(rows) <= _FEW
+        are_few = isinstance(rows, (list, tuple)) and len(rows) <= _MAX_UNJOINED_ROWS
         insert = None if are_few else parameter_row(self.statement)
         if insert is None or insert.width > MAX_PARAMS:
             self._one_by_one(left)

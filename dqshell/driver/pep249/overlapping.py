@@ -13,7 +13,8 @@ from ..quirks.releases import DIES_OF_READERS
 from ..sessions.session import Session
 from ..sessions.transaction import Transaction
 
-_MANY = 20  # transactions in a row that have begun while another was open; a few do that in many harmless programs
+# Transactions in a row that have begun while another was open; a few do that in many harmless programs.
+_OVERLAPS_FOR_WARNING = 20
 
 
 class Overlaps:
@@ -33,7 +34,7 @@ class Overlaps:
         if not self._lock.acquire(blocking=False):  # a signal handler must not wait for the code that it interrupts
             return
         try:
-            if not self._has_warned and self._count(session) >= _MANY:
+            if not self._has_warned and self._count(session) >= _OVERLAPS_FOR_WARNING:
                 self._has_warned = True
                 session._state.link.listener.warning(
                     f"the transactions of this process overlap without a gap. If that goes on while 33 MB are written, "

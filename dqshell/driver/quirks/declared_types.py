@@ -49,10 +49,10 @@ FIRST_LOOK = (SCHEMA_VERSION, *QUERIES_FOR_MAIN)
 """What is asked on each new connection."""
 
 _NAMES = re.compile(rf"{STRING_RUN}|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
-_BEGINNING = 2000  # characters of a write that are searched for new names
-_REMEMBERED = 1000  # number of words or statements
-_RECENT_WRITES = 16  # beginnings of writes whose table is remembered
-_OLD = 1.0  # seconds after which the version of the schema is checked again
+_MAX_SEARCHED_CHARACTERS = 2000  # characters of a write that are searched for new names
+_MAX_CACHE_ENTRIES = 1000  # number of words or statements
+_MAX_RECENT_WRITES = 16  # beginnings of writes whose table is remembered
+_SCHEMA_CHECK_INTERVAL_SECONDS = 1.0
 
 
 class SchemaQuery(Statement):
@@ -75,7 +75,7 @@ class DeclaredTypes:
         self._may_be_undone = False  # whether the open transaction has changed the schema
         self._was_just_checked = False  # whether no statement has relied on the last check of the version yet
         self._checked_at = 0.0
-        self._recent_writes: deque[tuple[str, str]] = deque(maxlen=_RECENT_WRITES)  # see _table_of
+        self._recent_writes: deque[tuple[str, str]] = deque(maxlen=_MAX_RECENT_WRITES)  # see _table_of
         self._forget()
 
     def _forget(self) -> None:
@@ -147,7 +147,7 @@ class DeclaredTypes:
         if typed.are_none:
             return behind
         if sql not in self._result_names and long_names(sql) is None:
-            if len(self._result_names) == _REMEMBERED:
+            if len(self._result_names) == _MAX_CACHE_ENTRIES:
                 self._result_names.clear()
             self._result_names[sql] = self._ask_for_names(connection, sql) if typed.may_be_returned_by(sql) else None
         return list(takewhile(lambda query: not typed.may_be_returned_by(query), behind))
@@ -220,7 +220,7 @@ class DeclaredTypes:
             return
         if not is_open or self._version is None:
             # A query can be run again if the schema has surprised us, and a write with RETURNING cannot.
-            self._check_if_due(connection, statement.sql[:_BEGINNING], is_risky=statement.returning)
+            self._check_if_due(connection, statement.sql[:_MAX_SEARCHED_CHARACTERS], is_risky=statement.returning)
         if self._whole is not None and self._whole.are_none:
             return
         if statement.returning:
@@ -274,7 +274,7 @@ class DeclaredTypes:
                 columns = {column.name: column.type for column in table.columns}
         elif not typed.may_be_returned_by(sql):  # from a subquery
             return
-        if len(self._returning) == _REMEMBERED:
+        if len(self._returning) == _MAX_CACHE_ENTRIES:
             self._returning.clear()
         _log.debug("rewriting RETURNING to return expressions: it may have DATETIME or BOOLEAN columns")
         self._returning[sql] = returning_expressions(sql, columns)
@@ -306,7 +306,7 @@ class DeclaredTypes:
     def _check_if_due(self, connection: Connection, sql: str, is_risky: bool = False) -> None:
         """Check the version of the schema if the last check is old, or if `sql` has a new name or `is_risky`."""
         words = sql.split()
-        is_old = self._version is None or clock.monotonic() - self._checked_at > _OLD
+        is_old = self._version is None or clock.monotonic() - self._checked_at > _SCHEMA_CHECK_INTERVAL_SECONDS
         if not (is_old or is_risky) and self._known_words.issuperset(words):
             self._was_just_checked = False
             return
@@ -316,7 +316,7 @@ class DeclaredTypes:
         if is_old or (is_wanted and not self._was_just_checked):
             self._check_version(connection, self._reply_timeout())
         self._was_just_checked = False
-        if len(self._known_words) > _REMEMBERED:
+        if len(self._known_words) > _MAX_CACHE_ENTRIES:
             self._known_words.clear()
         self._known_words.update(new_words, names)
 

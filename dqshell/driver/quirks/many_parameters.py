@@ -28,7 +28,7 @@ _log = Logger(__name__)
 
 Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
 
-_STEP = 1 << 62  # the greatest power of two that is an integer in SQL
+_MAX_POWER_OF_TWO = 1 << 62  # the greatest power of two that is an integer in SQL
 
 
 def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | None) -> str:
@@ -108,13 +108,13 @@ def _exact_float_expression(value: float) -> str:
         return f"{sign}0.0*1"
     numerator, denominator = value.as_integer_ratio()
     steps = ""
-    while abs(numerator) > _STEP:
+    while abs(numerator) > _MAX_POWER_OF_TWO:
         lowest_bit = numerator & -numerator
-        factor = min(lowest_bit, _STEP)
+        factor = min(lowest_bit, _MAX_POWER_OF_TWO)
         numerator //= factor
         steps += f"*{factor}"
     while denominator > 1:
-        factor = min(denominator, _STEP)
+        factor = min(denominator, _MAX_POWER_OF_TWO)
         denominator //= factor
         steps += f"/{factor}"
     return f"{numerator}*1.0{steps}"

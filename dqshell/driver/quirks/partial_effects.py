@@ -15,15 +15,17 @@ from ...sqltext.tokens import tokens
 from ...system.log import Logger
 from ...wording import counted, plural
 from ..node.connection import Connection
-from .releases import OURS
+from .releases import OUR_NAME_PREFIX
 
 _log = Logger(__name__)
 
-_ALL_OBJECTS = f"(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OURS}*')"
+_ALL_OBJECTS = (
+    f"(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OUR_NAME_PREFIX}*')"
+)
 # One query settles nearly all cases: the schema is read only if it has a trigger, and FAIL is mentioned somewhere.
-_LOOK = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type = 'trigger'),
+_EFFECTS_QUERY = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type = 'trigger'),
     EXISTS (SELECT 1 FROM {objects} WHERE instr(upper(sql), 'FAIL'))"""
-_FOREIGN_KEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
+_SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
 
 
 def with_remains(
@@ -34,12 +36,12 @@ def with_remains(
     Temporary objects are read only if the connection `has_temporary` ones. Otherwise that would create their schema,
     after which a transaction cannot set temp_store, as CREATE TEMP needs on old servers.
     """
-    if error.code == _FOREIGN_KEY:
+    if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
         return error
     _log.debug("asking what remains of the statement that failed with code %s", error.code)
     objects = _ALL_OBJECTS if has_temporary else "sqlite_schema"
     try:
-        changed, has_triggers, mentions_fail = connection.query(_LOOK.format(objects=objects)).fetchall()[0]
+        changed, has_triggers, mentions_fail = connection.query(_EFFECTS_QUERY.format(objects=objects)).fetchall()[0]
         needs_schema = has_triggers and (mentions_fail or statement.mentions("fail"))
         is_in_doubt = needs_schema and _may_have_run_triggers_under_fail(statement, connection, has_temporary)
     except DatabaseError as failure:
@@ -86,7 +88,7 @@ def _may_have_run_triggers_under_fail(statement: Statement, connection: Connecti
     schemas = MAIN_AND_TEMP if has_temporary else "main"
     schema = SchemaReader(lambda sql, params: connection.query(sql, params).fetchall(), schemas)
     objects = schema.objects("table", "trigger", mentioning=("TRIGGER", "FAIL", "REFERENCES", "REPLACE"))
-    triggers = [entry for entry in objects if entry.kind == "trigger" and not entry.name.startswith(OURS)]
+    triggers = [entry for entry in objects if entry.kind == "trigger" and not entry.name.startswith(OUR_NAME_PREFIX)]
     tables = [entry.definition for entry in objects if entry.kind == "table"]
     own_actions = conflict_actions(statement.sql)
     table_actions = {action for table in tables for action in table.conflict_actions}

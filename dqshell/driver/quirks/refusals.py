@@ -18,7 +18,7 @@ _log = Logger(__name__)
 MIXING = "dqlite 1.17.0 to 1.18.1 (but not 1.17.3) crashes and mixes data up if there is more than one database"
 SEVERAL_DATABASES = f"{MIXING}, and this server may be such a release"
 
-MAX_DATABASE_NAME = 500  # bytes; from 512 on, servers close the connection or crash (dqlite src/db.c, MAX_PATHNAME)
+MAX_DATABASE_NAME_BYTES = 500  # from 512 on, servers close the connection or crash (dqlite src/db.c, MAX_PATHNAME)
 
 _OFF = ("0", "off", "no", "false")
 _ON = ("1", "on", "yes", "true")
@@ -76,8 +76,8 @@ def check_database(name: str) -> None:
         reason = "the first write to it crashes the server; choose a plain name"
     elif name.endswith(("-wal", "-journal")):
         reason = "servers take it for the log of another database, and some crash; choose another name"
-    elif len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME:
-        reason = f"names of more than {MAX_DATABASE_NAME} bytes crash the server; choose a shorter one"
+    elif len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME_BYTES:
+        reason = f"names of more than {MAX_DATABASE_NAME_BYTES} bytes crash the server; choose a shorter one"
     if reason:
         _log.info("the name of a database is refused: %s", reason)
         raise EndangersServer(f"database name {name[:40]!r} refused: {reason}")

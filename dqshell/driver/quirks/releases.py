@@ -28,7 +28,7 @@ from ..node.cut_results import Cleanup
 
 _log = Logger(__name__)
 
-OURS = "dqshell_declared_"
+OUR_NAME_PREFIX = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""
 
 

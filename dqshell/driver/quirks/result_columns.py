@@ -13,8 +13,8 @@ from functools import lru_cache
 from ...sqltext.quoting import unquoted
 from ...sqltext.tokens import Token, read_tokens
 
-_PAGE = 4096 - 16  # bytes, without the header of the response and the number of columns
-_LONGEST = 1 << 20  # characters of a query that is examined
+_RESULT_PAGE_BYTES = 4096 - 16  # bytes, without the header of the response and the number of columns
+_MAX_QUERY_CHARACTERS = 1 << 20  # characters of a query that is examined
 
 _BLANKS = " \t\n\f\r"
 _ENDS = frozenset("FROM WHERE GROUP HAVING ORDER LIMIT UNION INTERSECT EXCEPT ON RETURNING".split())
@@ -100,11 +100,11 @@ def _ends_the_items(words: Sequence[Token], place: int) -> bool:
 
 def long_names(query: str) -> list[str] | None:
     """The names of the columns of a SELECT, if they are too long for the server, and its text tells them."""
-    if not _PAGE // 8 <= len(query) <= _LONGEST:
+    if not _RESULT_PAGE_BYTES // 8 <= len(query) <= _MAX_QUERY_CHARACTERS:
         return None
     # On the wire, each name takes its bytes and up to 8 more. This spares most queries the reading of their tokens.
     most_bytes = len(query.encode(errors="replace")) + 8 * (query.count(",") + 1)
-    if most_bytes < _PAGE:
+    if most_bytes < _RESULT_PAGE_BYTES:
         return None
     return _long_names(query)
 
@@ -119,7 +119,7 @@ def _long_names(query: str) -> list[str] | None:
     if any(column.words[-1] == "*" for column in columns):
         return None
     names = [column.name for column in columns]
-    return names if sum(map(_size_on_the_wire, names)) >= _PAGE else None
+    return names if sum(map(_size_on_the_wire, names)) >= _RESULT_PAGE_BYTES else None
 
 
 def _size_on_the_wire(name: str) -> int:

@@ -5,13 +5,13 @@ checkpoint, which it makes when its WAL has 1,000 pages. No request shows either
 danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
 
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
-                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see
+                    After our own ALTER or DROP, it is higher by a multiple of _VERSIONS_PER_LEAP (see
                     sessions/schema_changes.py).
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
                     checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
                     come that far yet (see backups/followers.py).
 
-From _LARGEST_WAL on, no reader can have held it up: with such a WAL, the node would not have survived our
+From _MAX_WAL_PAGES on, no reader can have held it up: with such a WAL, the node would not have survived our
 question (releases.DIES_OF_READERS).
 """
 
@@ -27,13 +27,13 @@ from .write_lock import when_unlocked
 
 _log = Logger(__name__)
 
-CHECKPOINT = 1000  # pages
-_LARGEST_WAL = 8200  # pages
-_LEAP = 1 << 20  # versions of the schema; far more than statements bring about
-_MOST_LEAPS = 2047  # the version has 31 bits
+CHECKPOINT_PAGES = 1000
+_MAX_WAL_PAGES = 8200
+_VERSIONS_PER_LEAP = 1 << 20  # versions of the schema; far more than statements bring about
+_MAX_LEAPS = 2047  # the version has 31 bits
 
 GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
-"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT, so that we can tell later."""
+"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT_PAGES, so that we can tell later."""
 
 _FIXED_SIZE = "PRAGMA auto_vacuum=NONE; VACUUM"
 
@@ -47,8 +47,8 @@ SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_versi
 def next_unvacuumed_version(row: Sequence[object]) -> int:
     """The next version of the schema that rules out a VACUUM, given the answer to SHAPE."""
     _, _, _, version, _, objects = (int(str(value)) for value in row)
-    leaps = version // _LEAP % _MOST_LEAPS + 1
-    return leaps * _LEAP + objects
+    leaps = version // _VERSIONS_PER_LEAP % _MAX_LEAPS + 1
+    return leaps * _VERSIONS_PER_LEAP + objects
 
 
 def next_version(row: Sequence[object]) -> int:
@@ -85,7 +85,7 @@ class Shape(NamedTuple):
         """Read the answer to SHAPE."""
         pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
         is_blank = not (version or is_marked)
-        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects, version)
+        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, version % _VERSIONS_PER_LEAP == objects, version)
         _log.debug("DUMP of this database is %s", f"dangerous: {shape.danger}" if shape.danger else "safe")
         return shape
 
@@ -97,12 +97,12 @@ class Shape(NamedTuple):
     @property
     def is_large(self) -> bool:
         """Whether it cannot have shrunk to this size without a checkpoint becoming due."""
-        return self.pages >= CHECKPOINT and not self.auto_vacuum
+        return self.pages >= CHECKPOINT_PAGES and not self.auto_vacuum
 
     @property
     def may_await_checkpoint(self) -> bool:
         """Whether a reader may have kept a VACUUM of this large database in the leader's WAL."""
-        return not self.was_never_vacuumed and self.pages < _LARGEST_WAL
+        return not self.was_never_vacuumed and self.pages < _MAX_WAL_PAGES
 
     @property
     def danger(self) -> str:

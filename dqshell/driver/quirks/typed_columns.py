@@ -12,7 +12,7 @@ from ...errors import ProgrammingError
 from ...sqltext.quoting import fold, folded_name, quoted, text_literal
 from ...sqltext.tokens import tokens
 from ...wire.rows import Page
-from .releases import OURS
+from .releases import OUR_NAME_PREFIX
 
 Ask = Callable[[str], Page]
 """Runs a query, and returns all its rows. Raises DatabaseError."""
@@ -32,7 +32,8 @@ _IS_STORED = "s.rootpage > 0"  # and not virtual
 def _columns_query(schema: str, objects: str, condition: str = "1") -> str:
     """A query for the typed columns of those tables `s` that meet a condition. `objects`: where the triggers are."""
     triggers = (
-        f"SELECT group_concat(upper(sql)) AS sql FROM {objects} WHERE type = 'trigger' AND name NOT GLOB '{OURS}*'"
+        f"SELECT group_concat(upper(sql)) AS sql FROM {objects} "
+        f"WHERE type = 'trigger' AND name NOT GLOB '{OUR_NAME_PREFIX}*'"
     )
     # Searching the SQL of the tables first is much faster than looking at every column. LIKE would depend on PRAGMA
     # case_sensitive_like.

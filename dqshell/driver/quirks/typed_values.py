@@ -22,7 +22,7 @@ _BOOLEANS: dict[str, Value] = {
     "": None,
 }
 _NUMBER = r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*"
-_REMEMBERED = 10_000
+_MAX_CACHED_VALUES = 10_000
 
 
 class Fitted(dict["Value", "Value"]):
@@ -37,7 +37,7 @@ class Fitted(dict["Value", "Value"]):
         self._has_nulls = has_nulls
 
     def __missing__(self, value: Value) -> Value:
-        if len(self) == _REMEMBERED:
+        if len(self) == _MAX_CACHED_VALUES:
             self.clear()
         fitted = self[value] = self._fit(value)
         return fitted

@@ -18,12 +18,12 @@ from ...sqltext.statement import Statement
 from ...system.log import Logger
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from .releases import CRASHES_ON_FILES, OURS, identify
+from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, identify
 from .typed_columns import GuardedTable, TypedColumns
 
 _log = Logger(__name__)
 
-_MOST = 32  # tables that keep their triggers while more tables are created
+_MAX_TABLES_WITH_TRIGGERS = 32  # tables that keep their triggers while more tables are created
 
 
 class ValueTriggers:
@@ -94,7 +94,7 @@ class ValueTriggers:
         SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
         """
         tables = {name for name, table in self._checked.items() if not table.is_reached}
-        if len(tables) > _MOST:
+        if len(tables) > _MAX_TABLES_WITH_TRIGGERS:
             for name in tables:
                 del self._checked[name]
             self._in_transaction -= tables
@@ -138,7 +138,7 @@ def _keep_temporary_objects_in_memory(connection: Connection, reply_timeout: Pat
 
 
 def _trigger_name(event: str, table: str) -> str:
-    return quoted(f"{OURS}{event}_{table}")
+    return quoted(f"{OUR_NAME_PREFIX}{event}_{table}")
 
 
 def _drop(connection: Connection, tables: Collection[str], reply_timeout: Patience) -> None:

@@ -15,13 +15,13 @@ from ..node.connection import Connection
 
 _T = TypeVar("_T")
 
-_PAUSE = 0.02  # seconds between two attempts
-_SHORT_PAUSE = 0.001  # the same among writers, because a busy database is free only for moments
+_RETRY_PAUSE_SECONDS = 0.02  # seconds between two attempts
+_SHORT_PAUSE_SECONDS = 0.001  # the same among writers, because a busy database is free only for moments
 
 
 def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
     """Repeat a request while it raises Busy. Even a reader gets that while SQLite rebuilds the index of the WAL."""
-    return _repeat(leader, request, leader.timeout, _PAUSE)
+    return _repeat(leader, request, leader.timeout, _RETRY_PAUSE_SECONDS)
 
 
 def take_write_lock(leader: Connection, seconds: float, then: Sequence[str] = ()) -> None:
@@ -31,12 +31,12 @@ def take_write_lock(leader: Connection, seconds: float, then: Sequence[str] = ()
     """
     # Only the first statement of a request gets Busy. A later one would wait for another writer forever.
     script = ";\n".join(["BEGIN IMMEDIATE", *then])
-    _repeat(leader, partial(leader.exec, script), seconds, _SHORT_PAUSE)
+    _repeat(leader, partial(leader.exec, script), seconds, _SHORT_PAUSE_SECONDS)
 
 
 def write_when_unlocked(leader: Connection, write: Callable[[], object], seconds: float) -> None:
     """Repeat a single write for so long while it raises Busy."""
-    _repeat(leader, write, seconds, _SHORT_PAUSE)
+    _repeat(leader, write, seconds, _SHORT_PAUSE_SECONDS)
 
 
 def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause: float) -> _T:

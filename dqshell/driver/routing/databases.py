@@ -28,13 +28,13 @@ from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, MIXES
 from .cluster_cache import Databases
 from .network import Listener, Network
 
-_LARGE = 1 << 24  # bytes; larger databases are compared only by their size
-_SLOW = 3.0  # seconds; a copy that takes longer to arrive counts as large
+_LARGE_DATABASE_BYTES = 1 << 24  # larger databases are compared only by their size
+_SLOW_COPY_SECONDS = 3.0  # a copy that takes longer to arrive counts as large
 _NAME_CHARACTERS = list(map(chr, range(0x21, 0x7F)))  # printable ASCII without the blank
-_ROUNDS = 9  # searches for the full name of a database that keeps changing
-_PATIENCE = 1.0  # seconds; a node that answers LEADER but then stays silent for this long is copying a database
-_NO_SUCH_DATABASE = 1002  # the error code for a DUMP, from 1.18.3 on
-_NOT_OPEN = 12  # the leader's error code for a query before any database is open
+_MAX_NAME_SEARCHES = 9  # searches for the full name of a database that keeps changing
+_COPYING_SILENCE_SECONDS = 1.0  # a node that answers LEADER but then stays silent for this long is copying a database
+_NO_SUCH_DATABASE_CODE = 1002  # the error code for a DUMP, from 1.18.3 on
+_NOT_OPEN_CODE = 12  # the leader's error code for a query before any database is open
 
 
 def exists(database: str, leader: str, members: Sequence[ServerInfo], network: Network) -> bool:
@@ -173,12 +173,12 @@ class _Copies:
         self._address = address
         self._network = network
         self._connection: Connection | None = None
-        self._large = _LARGE
+        self._large = _LARGE_DATABASE_BYTES
 
     def connect(self) -> Connection:
         """The connection, or a new one if it was closed while a large database arrived."""
         if self._connection is None or self._connection.closed:
-            timeout = min(_PATIENCE, self._network.timeout)
+            timeout = min(_COPYING_SILENCE_SECONDS, self._network.timeout)
             if self._members:
                 self._connection = self._network.connect_to_member(self._address, self._members, timeout)
             else:
@@ -223,12 +223,12 @@ class _Copies:
                         return -main_size
                 elif hasattr(event, "size"):  # a file begins: first the main file, then the WAL
                     main_size = main_size or event.size
-                    deadline = deadline or Deadline(_SLOW)
+                    deadline = deadline or Deadline(_SLOW_COPY_SECONDS)
                     size += event.size
                     if size > self._large:
                         return -main_size  # which seldom changes
         except ProgrammingError as error:
-            if error.code != _NO_SUCH_DATABASE:
+            if error.code != _NO_SUCH_DATABASE_CODE:
                 raise
         if not size:
             return 0
@@ -242,7 +242,7 @@ class _Copies:
         """
         if not self.content(database[:-1]):
             return database  # this server compares whole names
-        for _ in range(_ROUNDS):
+        for _ in range(_MAX_NAME_SEARCHES):
             while longer := self._longer_name(database, content):
                 database = longer
             before, content = content, self.content(database)
@@ -266,7 +266,7 @@ def apply_log(
     """
     query = QuerySql(0, "SELECT 1")
     answer = connection.ask(query)
-    if not (isinstance(answer, Failure) and answer.code == _NOT_OPEN):
+    if not (isinstance(answer, Failure) and answer.code == _NOT_OPEN_CODE):
         return True
     network = Network(connection.timeout, connection.dial)
     leader, members = connection.address, connection.cluster()

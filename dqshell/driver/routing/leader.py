@@ -26,9 +26,9 @@ _log = Logger(__name__)
 
 ReportSearch = Callable[[float, Sequence[Verdict]], object]
 
-_HEAD_START = 0.005  # seconds; the first node often leads, and connecting to all of them doubles the cost
-_FIRST_PAUSE = 0.02
-_LONGEST_PAUSE = 0.05  # seconds; failover should take hardly longer than the election
+_HEAD_START_SECONDS = 0.005  # the first node often leads, and connecting to all of them doubles the cost
+_FIRST_PAUSE_SECONDS = 0.02
+_MAX_PAUSE_SECONDS = 0.05  # failover should take hardly longer than the election
 
 
 class _Candidate:
@@ -38,14 +38,14 @@ class _Candidate:
         self.address = address
         self.asking = False  # a thread is waiting for its answer
         self.due = 0.0  # when to ask it next, by the monotonic clock
-        self.pause = _FIRST_PAUSE  # seconds between its next answer and the attempt after that
+        self.pause = _FIRST_PAUSE_SECONDS  # seconds between its next answer and the attempt after that
         self.verdict: Verdict | None = None
 
     def postpone(self) -> None:
         """Wait longer before the next attempt, up to a limit and with jitter, so that clients do not ask in step."""
         jitter = clock.monotonic() * 1e6 % 0.5  # from the clock, because importing `random` would delay every start
         self.due = clock.monotonic() + self.pause * (1.0 - jitter)
-        self.pause = min(self.pause * 2, _LONGEST_PAUSE)
+        self.pause = min(self.pause * 2, _MAX_PAUSE_SECONDS)
 
 
 class Search:
@@ -107,7 +107,7 @@ class Search:
         for_first_answers = min(patience(wait, self._network.timeout), at_most)
         _log.debug("looking for the leader among %s, for at most %.1f s", ", ".join(self._candidates), wait - spent)
         for candidate in list(self._candidates.values())[1:]:
-            candidate.due = clock.monotonic() + _HEAD_START
+            candidate.due = clock.monotonic() + _HEAD_START_SECONDS
         try:
             while True:
                 now = clock.monotonic()
@@ -191,7 +191,7 @@ class Search:
         if candidate.verdict is None:
             candidate.due = 0.0
         elif is_named_by_other and not candidate.asking:
-            candidate.due = min(candidate.due, clock.monotonic() + _FIRST_PAUSE)
+            candidate.due = min(candidate.due, clock.monotonic() + _FIRST_PAUSE_SECONDS)
 
     def _move_if_replaced(self) -> None:
         """Go on with the cluster that has taken the place of ours, if there is one. Raises Refused if we must not."""

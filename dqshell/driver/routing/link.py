@@ -45,8 +45,8 @@ _log = Logger(__name__)
 
 MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 
-_FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
-_LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
+_MAX_NETWORK_DELAY_SECONDS = 0.5  # what takes longer is not caused by the distance
+_LEADER_CHECK_SECONDS = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 # A busy session asks for the members again after the time of so many round trips, so that this costs it 2 % at most.
 _MEMBERS_EVERY_ROUND_TRIPS, _MIN_MEMBERS_SECONDS = 50, 0.1
@@ -186,7 +186,7 @@ class Link:
         from .named_servers import check_servers  # most lists of servers have only members
 
         if self.address is not None:
-            check_servers(self.strangers, self.address, self.members, self.network, _LOOK)
+            check_servers(self.strangers, self.address, self.members, self.network, _LEADER_CHECK_SECONDS)
             self._asked.update(self.strangers)
             self.strangers = []
 
@@ -233,7 +233,7 @@ class Link:
         addresses = _ending_with(current, self.addresses)
         search = Search(addresses, self.network, cluster=self.cluster.copy(same_cluster_only=True))
         try:
-            with search.run(_LOOK) as leader:
+            with search.run(_LEADER_CHECK_SECONDS) as leader:
                 return None if leader.address == current else leader.address
         except (NoLeader, Refused):
             return None
@@ -243,7 +243,7 @@ class Link:
         seconds."""
         assert self.connection is not None
         try:
-            with self.network.connect(self.connection.address, _LOOK) as another:
+            with self.network.connect(self.connection.address, _LEADER_CHECK_SECONDS) as another:
                 named = another.leader()
         except DatabaseError:
             return False
@@ -293,7 +293,7 @@ class Link:
         if self._database is not None and not self.is_bare:
             begun = clock.monotonic()
             _open(connection, self._database, self.questions(members))
-            self.delay = min(clock.monotonic() - begun, _FARTHEST)
+            self.delay = min(clock.monotonic() - begun, _MAX_NETWORK_DELAY_SECONDS)
             self._restore_settings(connection)
 
     def _check_may_search_again(

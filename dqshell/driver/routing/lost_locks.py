@@ -17,7 +17,7 @@ from ...wire.messages import ServerInfo
 from ..node.advice import how_to_transfer, is_only_voter
 from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
 
-_LONGEST = 24 * 3600.0  # seconds after which a loss is no likely cause any more
+_MAX_LOSS_AGE_SECONDS = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 
 _of_this_process: dict[tuple[str, str], float] = {}  # the time of each loss, by node and database
 
@@ -68,7 +68,7 @@ class LostLocks:
         if self._directory:
             with suppress(OSError):
                 lost_at = max(lost_at, os.path.getmtime(directories.newest(self._path(node, database))))
-        if time() - lost_at > _LONGEST:
+        if time() - lost_at > _MAX_LOSS_AGE_SECONDS:
             return None
         clock = strftime("%X", localtime(lost_at))
         return error.amended(

@@ -24,8 +24,8 @@ from .network import Listener, Network
 
 _log = Logger(__name__)
 
-_NAMED = 3  # members in one message
-_FOR_A_WARNING = 1.0  # seconds for members to answer, if silence only leads to a warning
+_MAX_NAMED_MEMBERS = 3
+_WARNING_PROBE_SECONDS = 1.0  # seconds for members to answer, if silence only leads to a warning
 
 
 def members_that_may(
@@ -60,7 +60,7 @@ def _with_flaw(flaw: Releases, kinds: dict[str, Releases | None]) -> str:
             found.append(f"{address} does not answer (it may run any release)")
         elif kind.may(flaw):
             found.append(f"{address} runs dqlite {kind}")
-    return listed(found, _NAMED) if found else ""
+    return listed(found, _MAX_NAMED_MEMBERS) if found else ""
 
 
 def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], network: Network) -> str:
@@ -69,7 +69,7 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
         return SEVERAL_DATABASES
     if len(members) == 1:
         return ""
-    who = members_that_may(MIXES_DATABASES, members, network, min(_FOR_A_WARNING, network.timeout))
+    who = members_that_may(MIXES_DATABASES, members, network, min(_WARNING_PROBE_SECONDS, network.timeout))
     return f"{MIXING}, and {who}" if who else ""
 
 

@@ -26,10 +26,10 @@ from ..transport.dial import Dial
 
 _log = Logger(__name__)
 
-_SMALL = QuerySql(0, "SELECT 1")
-_LARGE = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which no node minds losing
-_SHORTEST = 2.0  # seconds to watch; TCP repairs a few lost packets in less
-_GRACE = 1.0  # seconds for the large answer after a later small one has arrived
+_SMALL_QUERY = QuerySql(0, "SELECT 1")
+_LARGE_QUERY = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which no node minds losing
+_MIN_WATCH_SECONDS = 2.0  # seconds to watch; TCP repairs a few lost packets in less
+_GRACE_SECONDS = 1.0  # seconds for the large answer after a later small one has arrived
 
 _LOSES_LARGE = "the network loses large packets, perhaps because of a wrong MTU"
 _LOST = "the node is idle, so the network has lost the answer"
@@ -37,7 +37,7 @@ _LOST = "the node is idle, so the network has lost the answer"
 
 def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
     """What the network has lost; "" if the node may still be working. Takes `step` seconds, or a few times that."""
-    seconds = max(step, _SHORTEST)
+    seconds = max(step, _MIN_WATCH_SECONDS)
     loss = _SecondLook(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
     _log.info("tested the network to %s on new connections: %s", address, loss or "no loss was found")
     return loss
@@ -66,13 +66,13 @@ class _SecondLook:
         with self.connect() as first:
             kind = identify(first)
             self._ask_small(first)
-            first.foresee((_LARGE, 0))
+            first.foresee((_LARGE_QUERY, 0))
             clock.sleep(self.seconds)
             with self.connect() as second:
                 self._ask_small(second)
-            first.timeout = _GRACE
+            first.timeout = _GRACE_SECONDS
             try:
-                first.ask(_LARGE)
+                first.ask(_LARGE_QUERY)
             except NoAnswer:
                 return _LOSES_LARGE
         return self._conclusion_if_idle(kind)
@@ -81,7 +81,7 @@ class _SecondLook:
         """Ask for a short answer that takes the same way through the node as rows do. A refusal counts, too."""
         if self.awaited.database is not None:
             connection.ask(Open(self.awaited.database))
-        connection.ask(_SMALL)
+        connection.ask(_SMALL_QUERY)
 
     def _conclusion_if_idle(self, kind: Releases) -> str:
         """What it means that this kind of node has answered others."""
@@ -108,8 +108,8 @@ class _SecondLook:
         """Whether the server closes a connection that we have ended. A frozen one accepts it, and does nothing."""
         if self.awaited.endpoint is None:
             return False
-        deadline = Deadline(_GRACE)
-        with suppress(OSError), socket.create_connection(self.awaited.endpoint, _GRACE) as sock:
+        deadline = Deadline(_GRACE_SECONDS)
+        with suppress(OSError), socket.create_connection(self.awaited.endpoint, _GRACE_SECONDS) as sock:
             sock.shutdown(socket.SHUT_WR)
             while not deadline.has_passed:
                 if not sock.recv(256):

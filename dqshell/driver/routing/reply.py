@@ -16,11 +16,12 @@ from .network import Listener
 
 _log = Logger(__name__)
 
-_PAUSE = 0.05  # seconds of silence; the listener is told after each of the first ones
-_PAUSES = 22  # a little longer than a table holds its first rows back
-_LONG = 10.0  # seconds of silence after which the listener is told that the node is stuck
-_LOOK_AGAIN = 1.0  # seconds between two checks of the other nodes
-_GAP = 0.1  # seconds between two pieces of an answer; then the leadership may have moved in the meantime
+_PAUSE_SECONDS = 0.05  # seconds of silence; the listener is told after each of the first ones
+_MAX_REPORTED_PAUSES = 22  # a little longer than a table holds its first rows back
+_STUCK_AFTER_SECONDS = 10.0  # seconds of silence after which the listener is told that the node is stuck
+_CHECK_INTERVAL_SECONDS = 1.0  # seconds between two checks of the other nodes
+# Seconds between two pieces of an answer; then the leadership may have moved in the meantime.
+_MAX_ANSWER_GAP_SECONDS = 0.1
 
 
 def are_compiled() -> bool:
@@ -57,7 +58,7 @@ class ReplyTimeout:
         limits = self._link.limits
         if not (silent or self.has_rows) and self._limit is None:  # the first wait for a short answer
             self._time_asking_others = 0.0
-            return min(limits.step, limits.silence or _PAUSE, _PAUSE)
+            return min(limits.step, limits.silence or _PAUSE_SECONDS, _PAUSE_SECONDS)
         self._check_after_gap(silent)
         # The time in which we ask the other nodes is silence, too, but the connection does not count it.
         if not silent:
@@ -80,7 +81,7 @@ class ReplyTimeout:
         link = self._link
         now = clock.monotonic()
         gap, self._last_call = now - self._last_call, now
-        reads_on_after_gap = gap > _GAP and self.has_rows and not silent
+        reads_on_after_gap = gap > _MAX_ANSWER_GAP_SECONDS and self.has_rows and not silent
         if reads_on_after_gap and link.kind.may(CRASHES_ON_LATE_READERS):
             if link.has_moved():
                 _log.info("%s has lost the leadership; reading the rest of the result would crash it", link.address)
@@ -96,9 +97,9 @@ class ReplyTimeout:
             self._listener.pausing()  # so that the rows so far are shown
         if silent >= step:
             self._look_around(silent)
-            return min(step, _LOOK_AGAIN)
-        if silent < _PAUSES * _PAUSE:
-            return min(step - silent, _PAUSE)
+            return min(step, _CHECK_INTERVAL_SECONDS)
+        if silent < _MAX_REPORTED_PAUSES * _PAUSE_SECONDS:
+            return min(step - silent, _PAUSE_SECONDS)
         return step - silent
 
     def _look_around(self, silent: float) -> None:
@@ -113,11 +114,11 @@ class ReplyTimeout:
         _log.debug("%s has been silent for %.1f s, and no other node leads: waiting on", node, silent)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
         # By then, the connection has noticed if the network is the cause.
-        if silent >= max(_LONG, 3 * link.limits.step) and not self._has_told_stuck:
+        if silent >= max(_STUCK_AFTER_SECONDS, 3 * link.limits.step) and not self._has_told_stuck:
             self._has_told_stuck = True
             self._listener.stuck(f"{node} has not answered for {silent:.0f} s, and no other node leads")
         # It takes longer only if this process was stopped.
-        self._time_asking_others += min(clock.monotonic() - begun, _LOOK_AGAIN)
+        self._time_asking_others += min(clock.monotonic() - begun, _CHECK_INTERVAL_SECONDS)
 
 
 class Result:

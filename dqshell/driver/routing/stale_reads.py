@@ -25,11 +25,11 @@ from .network import Network
 _log = Logger(__name__)
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters
-BEFORE_READING = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
-QUICK = 0.2  # seconds; less than it takes to elect another leader
-_HEAD_START = 0.02  # seconds before more voters than necessary are asked
-_LOCKED = 0.5  # seconds; other writers hold the lock much shorter
-_BUSY = 5  # SQLITE_BUSY
+VOTE_BEFORE_READ_SECONDS = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
+QUICK_ANSWER_SECONDS = 0.2  # less than it takes to elect another leader
+_HEAD_START_SECONDS = 0.02  # seconds before more voters than necessary are asked
+_LOCK_WAIT_SECONDS = 0.5  # other writers hold the lock much shorter
+_SQLITE_BUSY = 5
 
 
 class Voters:
@@ -124,7 +124,7 @@ class Vote:
         """
         seconds = self._seconds if patience is None else patience
         while self._missing > 0 and self._refusals < len(self._others):
-            limit = _HEAD_START if self._unasked else seconds
+            limit = _HEAD_START_SECONDS if self._unasked else seconds
             answer = self._answers.take(self._started + limit - clock.monotonic())
             if answer is not None:
                 self._count_answer(*answer)
@@ -214,9 +214,9 @@ def hides_rows(connection: Connection) -> bool:
 
     Such a transaction may hide rows: see releases.KEEPS_TRANSACTIONS.
     """
-    deadline = Deadline(_LOCKED)
+    deadline = Deadline(_LOCK_WAIT_SECONDS)
     while isinstance(answer := connection.ask(ExecSql(0, "BEGIN IMMEDIATE; ROLLBACK")), Failure):
-        if answer.code != _BUSY:
+        if answer.code != _SQLITE_BUSY:
             break
         if not deadline.pause(0.01):
             return True

@@ -39,10 +39,10 @@ if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many n
 
 _log = Logger(__name__)
 
-_TICK = 0.05  # seconds between two looks at the sessions
-_HEAD_START = 0.1  # seconds for which a program may be slower than the node
-_TURN = 2.0  # seconds within which a round of reading on is over, also on a busy machine
-_PAUSE = 0.005  # seconds for which the program has the connection between two rounds of reading on
+_TICK_SECONDS = 0.05  # seconds between two looks at the sessions
+_HEAD_START_SECONDS = 0.1  # seconds for which a program may be slower than the node
+_MAX_ROUND_SECONDS = 2.0  # seconds within which a round of reading on is over, also on a busy machine
+_PAUSE_SECONDS = 0.005  # seconds for which the program has the connection between two rounds of reading on
 
 
 class Keeper:
@@ -91,7 +91,7 @@ class Keeper:
     def skip(self, pages: Iterator[Page]) -> None:
         """Read pages that nobody wants, if the node needs that. The connection and its transaction stay."""
         # A finalizer may run in a thread that has a lock for which the session waits. So it must not wait for ever.
-        if not (self._has_unread_results and self._lock.acquire(timeout=_TURN)):
+        if not (self._has_unread_results and self._lock.acquire(timeout=_MAX_ROUND_SECONDS)):
             return
         try:
             with self:
@@ -140,7 +140,7 @@ class Keeper:
         connection = self._state.link.connection
         if connection is not None and self._has_unread_results:
             try:
-                connection.read_on(_TICK)
+                connection.read_on(_TICK_SECONDS)
             except Error:  # the program meets the same error when it gets there
                 return True
         return not self._has_unread_results
@@ -167,12 +167,12 @@ class Keeper:
     def _is_behind(self) -> bool:
         """Whether the program is slower than the node. If it keeps waiting for rows, a file would only cost time."""
         connection = self._state.link.connection
-        return connection is not None and clock.monotonic() - max(self._ran, connection.last_wait) > _HEAD_START
+        return connection is not None and clock.monotonic() - max(self._ran, connection.last_wait) > _HEAD_START_SECONDS
 
     def look(self) -> None:
         """Start the work that is due, or stop being watched if there will be none. The watcher calls this."""
         self.idle.watch_others()
-        if self._is_working or not self._lock.acquire(timeout=_PAUSE):
+        if self._is_working or not self._lock.acquire(timeout=_PAUSE_SECONDS):
             return
         try:
             if self._has_unread_results:
@@ -195,7 +195,7 @@ class Keeper:
             _log.debug("the result is fetched slowly; storing the rest, so that the query ends on the node")
         try:
             while self._read_on():
-                clock.sleep_uninterrupted(_PAUSE)
+                clock.sleep_uninterrupted(_PAUSE_SECONDS)
             with self:
                 if not self._has_unread_results:
                     self.idle.act()
@@ -305,7 +305,7 @@ class _Watcher:
 
     def _run(self) -> None:
         while self._look():
-            clock.sleep_uninterrupted(_TICK)
+            clock.sleep_uninterrupted(_TICK_SECONDS)
             if _is_last_thread():
                 finish_all()
                 self.reset()

@@ -12,7 +12,7 @@ from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens
 from ...wire.values import Params
 
-_ACTING = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
+_CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
 
 
 class Cascades:
@@ -55,7 +55,7 @@ class Cascades:
         """The other tables that refer to some rows of `table`, with an action. `rows`: SQL to follow FROM."""
         reached = set()
         for key in self._schema.foreign_keys_to(table):
-            if fold(key.table) == table or key.on_delete not in _ACTING or not key.fits_parent:
+            if fold(key.table) == table or key.on_delete not in _CHANGING_ACTIONS or not key.fits_parent:
                 continue
             referred = ", ".join(map(quoted, key.parent_columns))
             children = f"SELECT {', '.join(map(quoted, key.columns))} FROM main.{quoted(key.table)}"

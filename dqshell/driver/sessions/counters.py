@@ -41,7 +41,7 @@ _WITH_PROCESS = "its value comes from a statement that was skipped"
 _BY_TOKEN = "it also counts the commit tokens of exactly_once"
 _BY_BATCH = "it includes statements that were rolled back and run again, to find the one that failed"
 
-_FOREIGN_KEY_FAILED = 787  # SQLITE_CONSTRAINT_FOREIGNKEY
+_SQLITE_CONSTRAINT_FOREIGNKEY = 787
 
 _ADVICE = {
     LAST_INSERT_ROWID: "Look the row up with SELECT, and use its id. "
@@ -168,7 +168,7 @@ class Counters:
         """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
         self._disturbed[TOTAL_CHANGES] = _BY_BATCH
         # A joined INSERT adds all its rows before it checks foreign keys, where a single one may stop before its row.
-        if error.code == _FOREIGN_KEY_FAILED:
+        if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
             self._disturbed[LAST_INSERT_ROWID] = _BY_BATCH
 
     def _end_doubt(self, may_be_applied: bool) -> None:

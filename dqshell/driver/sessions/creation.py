@@ -44,9 +44,9 @@ class Input(Protocol):
     def text(self) -> str: ...
 
 
-_SHOWN = 10  # names of databases in a hint
+_MAX_NAMED_DATABASES = 10
 _NO_LIST = "Servers do not list their databases."
-_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A statement that needs more is accepted
+_MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A statement that needs more is accepted
 
 
 class Creation:
@@ -188,7 +188,7 @@ class Creation:
         names = [name for name in self._known.names(self._link.members) if name != self._database]
         if not names:
             return ""
-        known = f"Databases known here: {listed(names, _SHOWN)}."
+        known = f"Databases known here: {listed(names, _MAX_NAMED_DATABASES)}."
         from difflib import get_close_matches  # only a mistake needs it
 
         close = get_close_matches(self._database, names, 1)
@@ -223,7 +223,7 @@ def _obstacle(statement: Statement, behind: Iterable[str]) -> str | None:
     import sqlite3
 
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as trial:
-        trial.set_progress_handler(lambda: 1, _STEPS)
+        trial.set_progress_handler(lambda: 1, _MAX_TRIAL_STEPS)
         rest = (text for text in behind if not text.startswith((".", "\\")))
         try:
             _try(statement, trial)

@@ -38,9 +38,9 @@ if TYPE_CHECKING:
 
 _log = Logger(__name__)
 
-_OUTSIDE = "Run PRAGMA foreign_keys=OFF before the transaction begins"
-_BEGINNING = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values
-_MOST = 1000  # tables that are remembered
+_PRAGMA_ADVICE = "Run PRAGMA foreign_keys=OFF before the transaction begins"
+_MAX_SEARCHED_TOKENS = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values
+_MAX_REMEMBERED_TABLES = 1000
 
 
 def turns_on(argument: str) -> bool:
@@ -140,7 +140,7 @@ class ForeignKeys:
             return
         table = fold(target.name)
         self._check_return(table)
-        if len(self._declared) > _MOST:
+        if len(self._declared) > _MAX_REMEMBERED_TABLES:
             self._declared.clear()
         lists_columns = next(tokens(statement.sql, target.end), "") == "("
         if lists_columns or statement.makes_temporary:
@@ -151,14 +151,14 @@ class ForeignKeys:
         """Remember from which tables a statement fills its target."""
         if not statement.mentions("select") or statement.target is None:
             return
-        sources = {name for _, name in tables_read(islice(tokens(statement.sql), _BEGINNING))}
+        sources = {name for _, name in tables_read(islice(tokens(statement.sql), _MAX_SEARCHED_TOKENS))}
         if not sources:
             return
-        if len(self._sources) > _MOST:
+        if len(self._sources) > _MAX_REMEMBERED_TABLES:
             self._sources.clear()
         target = fold(statement.target.name)
         earlier = self._sources.get(target, set())
-        if len(earlier) < _MOST:
+        if len(earlier) < _MAX_REMEMBERED_TABLES:
             sources |= earlier
         self._sources[target] = sources
 
@@ -202,7 +202,7 @@ class ForeignKeys:
         if self._should_be_off or is_rebuilt:
             raise Refused(
                 f"dropping {table} would delete or change rows of {', '.join(losing)}: {self._why}",
-                advice=f"{_OUTSIDE}, to keep those rows. If they should go, run DELETE FROM {table} first.",
+                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If they should go, run DELETE FROM {table} first.",
             )
         if copies:  # it may only be an archive, so wait whether the table comes back
             self._dropped[table] = losing
@@ -214,7 +214,7 @@ class ForeignKeys:
         if losing := self._without_copy(cascades, cascades.of_delete(statement, params)):
             raise Refused(
                 f"this DELETE would also delete or change rows of {', '.join(losing)}: {self._why}",
-                advice=f"{_OUTSIDE}, to keep those rows. If they should go, leave that PRAGMA out.",
+                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If they should go, leave that PRAGMA out.",
             )
 
     def _check_return(self, table: str) -> None:
@@ -223,7 +223,7 @@ class ForeignKeys:
             raise Refused(
                 f"{table} is being rebuilt, and dropping it has deleted or changed rows of {', '.join(losing)}: "
                 f"{self._why}",
-                advice=f"ROLLBACK brings those rows back. {_OUTSIDE}, to keep them.",
+                advice=f"ROLLBACK brings those rows back. {_PRAGMA_ADVICE}, to keep them.",
             )
 
     @property

@@ -3,9 +3,9 @@
     the user has set a limit                  after that time without a statement or a fetch, as in PostgreSQL
     it has the write lock                     never: it keeps other writers out, so it does no harm to the node
     the server survives readers               never (see releases.DIES_OF_READERS)
-    it has only read, at the prompt           after USUAL_LIMIT
+    it has only read, at the prompt           after USUAL_IDLE_SECONDS
     others write much (see other_writers.py)  as soon as the program pauses
-    others write steadily                     after USUAL_LIMIT without a statement
+    others write steadily                     after USUAL_IDLE_SECONDS without a statement
 
 A transaction that has only read just gives up its snapshot: it is rolled back, and begun again without reading. PRAGMA
 data_version then tells the next statement whether anybody has written since the snapshot was taken. If not, the new
@@ -27,10 +27,10 @@ from .transaction import Lock
 
 _log = Logger(__name__)
 
-USUAL_LIMIT = 30.0  # seconds
+USUAL_IDLE_SECONDS = 30.0
 # Seconds that count as a pause, and the age from which other writers are watched. That must begin early: once they have
 # written too much, it would be our own second connection that ends the node.
-_SHORT = 0.25
+_MIN_PAUSE_SECONDS = 0.25
 
 _VERSION = "PRAGMA data_version"
 _NEEDS_NO_SNAPSHOT = (COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO)
@@ -88,7 +88,7 @@ class IdleTransaction:
         if not self.may_expire or transaction.lock is Lock.NONE:
             return None
         if self._state.link.limits.idle is None and self.is_attended and transaction.only_reads:
-            return USUAL_LIMIT
+            return USUAL_IDLE_SECONDS
         return self._state.link.limits.idle
 
     def watch_others(self) -> None:
@@ -97,7 +97,7 @@ class IdleTransaction:
         node, began = link.address, transaction.began
         if node is None or not self.may_expire or transaction.lock is Lock.NONE or self.limit is not None:
             self._others = None
-        elif (self._others is None or self._watched != began) and clock.monotonic() - began >= _SHORT:
+        elif (self._others is None or self._watched != began) and clock.monotonic() - began >= _MIN_PAUSE_SECONDS:
             others = OtherWriters()
             others.watch(link, node)
             self._others, self._watched = others, began
@@ -110,11 +110,11 @@ class IdleTransaction:
         if not transaction.only_reads and others.wrote_after < self._ran:
             return ""  # its last statement may have taken the write lock
         pause = clock.monotonic() - self._ran
-        if others.write_much and pause >= _SHORT:
+        if others.write_much and pause >= _MIN_PAUSE_SECONDS:
             return "others wrote so much that its snapshot could crash the node"
-        if others.write_steadily and pause >= USUAL_LIMIT:
+        if others.write_steadily and pause >= USUAL_IDLE_SECONDS:
             return f"it was idle for {pause:.0f} s while others kept writing, which by our estimate endangered the node"
-        if others.is_blind and pause >= USUAL_LIMIT:
+        if others.is_blind and pause >= USUAL_IDLE_SECONDS:
             return f"it was idle for {pause:.0f} s, and the writes of others could not be watched"
         return ""
 

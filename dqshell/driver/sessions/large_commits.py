@@ -39,7 +39,7 @@ from ...errors import (
 )
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...sqltext.tokens import terminated
-from ...system.interrupts import MOMENT
+from ...system.interrupts import COMMIT_GRACE_SECONDS
 from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
@@ -56,8 +56,8 @@ _T = TypeVar("_T")
 
 # A commit is large if it changes this many rows, changes the pages in use by this many, or sends as much data. In a
 # database of fewer pages, none is.
-ROWS, PAGES = 500, 100
-_PAGE = 4096  # bytes
+LARGE_COMMIT_ROWS, LARGE_COMMIT_PAGES = 500, 100
+_PAGE_BYTES = 4096
 REWRITING = ("ALTER", "REINDEX")  # these may write pages anew, and change neither rows nor the size
 
 _IN_USE = "page_count - freelist_count"
@@ -67,8 +67,8 @@ _MEASURE = f"SELECT total_changes(), {_IN_USE} {_COUNTS}"
 # the first one fails instead. It names a schema that does not exist, and the error quotes that name, with both numbers.
 _FAIL = f"SELECT 1 FROM pragma_table_info('t', printf('dqshell_measured_%d_%d', total_changes(), {_IN_USE}))"
 _FAILED = r"unknown database '?dqshell_measured_(\d+)_(\d+)'?"
-_TOLERATED_ROWS, _TOLERATED_PAGES = ROWS // 4, PAGES // 4
-_STEP = 1.0  # seconds for each step with a node that may have failed
+_TOLERATED_ROWS, _TOLERATED_PAGES = LARGE_COMMIT_ROWS // 4, LARGE_COMMIT_PAGES // 4
+_STEP_TIMEOUT_SECONDS = 1.0  # seconds for each step with a node that may have failed
 
 
 def _size_of(sql: str, params: Params) -> int:
@@ -198,7 +198,7 @@ class LargeCommits:
 
     def commit_open(self, connection: Connection) -> None:
         """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
-        self.commit(connection, "", COMMIT, (), None, ReplyTimeout(self._link, moment=MOMENT))
+        self.commit(connection, "", COMMIT, (), None, ReplyTimeout(self._link, moment=COMMIT_GRACE_SECONDS))
 
     def commit(
         self,
@@ -232,18 +232,19 @@ class LargeCommits:
 
     def _check(self, bytes_sent: int) -> str:
         """The query that returns a row if the open transaction may be large."""
-        has_much_work = f"total_changes() >= {self._rows_before + ROWS}"
-        if self.rewrites or bytes_sent >= PAGES * _PAGE:  # large values may have replaced others of the same size
+        has_much_work = f"total_changes() >= {self._rows_before + LARGE_COMMIT_ROWS}"
+        # Large values may have replaced others of the same size.
+        if self.rewrites or bytes_sent >= LARGE_COMMIT_PAGES * _PAGE_BYTES:
             has_much_work = "1"
-        has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {PAGES}"
-        return f"SELECT 1 {_COUNTS} WHERE {has_much_work} AND {_IN_USE} >= {PAGES} OR {has_other_size}; "
+        has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {LARGE_COMMIT_PAGES}"
+        return f"SELECT 1 {_COUNTS} WHERE {has_much_work} AND {_IN_USE} >= {LARGE_COMMIT_PAGES} OR {has_other_size}; "
 
     def vacuum(self, connection: Connection, send: Callable[[], _T]) -> _T:
         """Run a VACUUM, which writes every page."""
         if self.are_dangerous:
             with Unsent(connection):
                 self._measure(connection)
-            if self._pages_before >= PAGES:
+            if self._pages_before >= LARGE_COMMIT_PAGES:
                 return self._send(connection, send)
         return send()
 
@@ -286,7 +287,7 @@ class LargeCommits:
 
     def _still_leads(self, node: str) -> bool:
         try:
-            with self._link.network.connect(node, _STEP) as connection:
+            with self._link.network.connect(node, _STEP_TIMEOUT_SECONDS) as connection:
                 return connection.leader().address == node
         except Error:
             return False
@@ -301,7 +302,7 @@ class LargeCommits:
         _log.info("a large commit has lost its leader; marking %s for a restart", node)
         unmarked = " It could not be marked, so no later command will remind you."
         try:
-            with suppress(Error), self._link.network.connect(node, _STEP) as connection:
+            with suppress(Error), self._link.network.connect(node, _STEP_TIMEOUT_SECONDS) as connection:
                 set_mark(connection, RestartMark.LOST_COMMIT)
                 unmarked = ""
         finally:

@@ -27,15 +27,16 @@ from ..routing.link import Link
 
 _log = Logger(__name__)
 
-LARGE = 16 << 20
+LARGE_LOAD_BYTES = 16 << 20
 """The bytes from which a load is large. Pages may stay half empty, so this much can already crash a node."""
 
-PAGE = 2048
+CHANGED_PAGE_BYTES = 2048
 """The bytes that a changed page counts for, by the same measure."""
 
-_TRICKLE = 50_000  # bytes a second that do not count; a pipe that is open for days must not become a large load
-_PAUSE = 0.25  # seconds between two looks at the voters
-_LOOK = 2.0  # seconds for a voter to answer
+# Bytes a second that do not count; a pipe that is open for days must not become a large load.
+_TRICKLE_BYTES_PER_SECOND = 50_000
+_VOTER_POLL_SECONDS = 0.25
+_VOTER_ANSWER_SECONDS = 2.0
 
 
 class LoadStopped(TimedOut):
@@ -83,7 +84,7 @@ class Load:
     def take_warning(self, size: float) -> str:
         """The warning for a load of so many bytes; "" if it needs none, or the session has had it."""
         link = self._link
-        if size <= LARGE or self._has_warned or not link.kind.may(DIES_OF_READERS):
+        if size <= LARGE_LOAD_BYTES or self._has_warned or not link.kind.may(DIES_OF_READERS):
             return ""
         self._has_warned = True
         return (
@@ -99,7 +100,7 @@ class Load:
     def add(self, size: float) -> None:
         """Count so many bytes, and warn if they make the load large."""
         now = clock.monotonic()
-        trickle, self._counted_at = _TRICKLE * (now - self._counted_at), now
+        trickle, self._counted_at = _TRICKLE_BYTES_PER_SECOND * (now - self._counted_at), now
         self._written = max(self._written - trickle, 0.0) + size
         if warning := self.take_warning(self._size):
             self._link.listener.warning(warning)
@@ -122,7 +123,7 @@ class Load:
 
     @property
     def must_wait(self) -> bool:
-        return self.is_running and bool(self._failed) and self._has_warned and self._size > LARGE
+        return self.is_running and bool(self._failed) and self._has_warned and self._size > LARGE_LOAD_BYTES
 
     def stopped_by(self, error: Error) -> None:
         """If it ends before it could `wait`, as when no leader is left, the error does not name the likely cause."""
@@ -148,7 +149,7 @@ class Load:
                 link.listener.notice(
                     f"{cause}; waiting up to {link.limits.wait:g} s until the cluster tolerates another failure"
                 )
-            if not self._deadline.pause(_PAUSE):
+            if not self._deadline.pause(_VOTER_POLL_SECONDS):
                 raise LoadStopped(
                     f"{cause}, and the cluster would not survive another failure",
                     advice=f"First bring {listed(missing)} back, and stop the programs that read {link.database}.",
@@ -162,7 +163,7 @@ class Load:
         """
         named: dict[str, str] = {}
         leader, members = None, self._link.members
-        for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, _LOOK):
+        for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, _VOTER_ANSWER_SECONDS):
             named[address] = its_leader
             # The application may have given the vote to another node by now.
             if its_leader == address and same_cluster(self._link.members, its_members):
@@ -174,7 +175,7 @@ class Load:
 
     def _ask(self, address: str) -> tuple[str, str, list[ServerInfo]]:
         try:
-            with self._link.network.connect(address, _LOOK) as connection:
+            with self._link.network.connect(address, _VOTER_ANSWER_SECONDS) as connection:
                 return address, connection.leader().address, connection.cluster()
         except DatabaseError:
             return address, "", []

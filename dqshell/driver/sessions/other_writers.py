@@ -25,19 +25,19 @@ from ..routing.network import Network
 
 _log = Logger(__name__)
 
-_LOOK = """SELECT data_version, page_count - freelist_count
+_VERSION_AND_SIZE_QUERY = """SELECT data_version, page_count - freelist_count
     FROM pragma_data_version, pragma_page_count, pragma_freelist_count"""
-_PAUSE = 0.05  # seconds between two looks; a quick writer needs ten of them to end the node
+_POLL_SECONDS = 0.05  # seconds between two looks; a quick writer needs ten of them to end the node
 
-_MUCH = 7000  # pages of growth; the WAL may have had 1,000 before
-_HALF = 4000  # pages; half of what ends the node
-_STEADY = 50  # looks that have found a commit
+_MAX_GROWTH_PAGES = 7000  # pages of growth; the WAL may have had 1,000 before
+_STEADY_WRITING_PAGES = 4000  # half of what ends the node
+_STEADY_WRITING_LOOKS = 50  # looks that have found a commit
 # An UPDATE can write the whole database without changing its size. So a few commits in a short time count as steady
 # writing, too, if the database is large enough for them to have written this many pages.
 _BURST_LOOKS, _BURST_SECONDS, _BURST_PAGES = 3, 10.0, 2500
-# So does a slower series, once it may have written _HALF. A pause of this many seconds ends a series,
+# So does a slower series, once it may have written _STEADY_WRITING_PAGES. A pause of this many seconds ends a series,
 # so that a program can wait beside one that writes every 10 s.
-_RARE = 9.5
+_SERIES_GAP_SECONDS = 9.5
 
 
 class _Place(NamedTuple):
@@ -63,8 +63,8 @@ class OtherWriters:
         self.wrote_after = 0.0
         self._last_look: tuple[float, int, int] | None = None
         self._growth = 0
-        self._series = 0  # looks that have found a commit since the last pause of _RARE
-        self._commits: deque[float] = deque(maxlen=_STEADY)  # when they were seen
+        self._series = 0  # looks that have found a commit since the last pause of _SERIES_GAP_SECONDS
+        self._commits: deque[float] = deque(maxlen=_STEADY_WRITING_LOOKS)  # when they were seen
 
     def watch(self, link: Link, node: str) -> None:
         """Look from a thread, for as long as anybody keeps this object."""
@@ -82,15 +82,20 @@ class OtherWriters:
             return
         self.wrote_after = then
         self._growth += max(pages - old_pages, 0)
-        self.write_much = self._growth >= _MUCH
-        if self._commits and now - self._commits[-1] >= _RARE:
+        self.write_much = self._growth >= _MAX_GROWTH_PAGES
+        if self._commits and now - self._commits[-1] >= _SERIES_GAP_SECONDS:
             self._series = 0
         self._series += 1
         self._commits.append(now)
         recent = sum(now - seen <= _BURST_SECONDS for seen in self._commits)
         is_burst = recent >= _BURST_LOOKS and recent * pages >= _BURST_PAGES
-        is_series = self._series >= _BURST_LOOKS and self._series * pages >= _HALF
-        if len(self._commits) == _STEADY or self._growth >= _HALF or is_burst or is_series:
+        is_series = self._series >= _BURST_LOOKS and self._series * pages >= _STEADY_WRITING_PAGES
+        if (
+            len(self._commits) == _STEADY_WRITING_LOOKS
+            or self._growth >= _STEADY_WRITING_PAGES
+            or is_burst
+            or is_series
+        ):
             self.write_steadily = True
 
 
@@ -117,7 +122,7 @@ class _Watches:
             with network.connect(place.node, SILENCE) as connection:  # 1.18.2 answers nobody while it runs a statement
                 connection.open(place.database)
                 while self._look(place, connection):
-                    clock.sleep_uninterrupted(_PAUSE)
+                    clock.sleep_uninterrupted(_POLL_SECONDS)
         except Error as error:
             _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
             with self._lock:
@@ -133,7 +138,7 @@ class _Watches:
                 return False
         with suppress(Busy):
             now = clock.monotonic()
-            [(version, pages)] = connection.query(_LOOK).fetchall()
+            [(version, pages)] = connection.query(_VERSION_AND_SIZE_QUERY).fetchall()
             for writers in served:
                 writers.see(now, int(str(version)), int(str(pages)))
         return True

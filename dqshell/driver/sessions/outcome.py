@@ -42,7 +42,7 @@ from .transaction import RUN_AGAIN, Transaction
 
 _log = Logger(__name__)
 
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.005, 0.1  # seconds between two attempts
+_FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.005, 0.1  # seconds between two attempts
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:
@@ -107,7 +107,7 @@ class Retries:
     def __init__(self, limits: Limits, begun: float) -> None:
         self._limits = limits
         self._begun = begun
-        self._pause = _FIRST_PAUSE
+        self._pause = _FIRST_PAUSE_SECONDS
         self._has_met_silence = False
 
     def allow(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
@@ -141,4 +141,4 @@ class Retries:
     def pause(self) -> None:
         """Wait before the next attempt. Raises Cancelled."""
         clock.sleep(self._pause)
-        self._pause = min(self._pause * 2, _LONGEST_PAUSE)
+        self._pause = min(self._pause * 2, _MAX_PAUSE_SECONDS)

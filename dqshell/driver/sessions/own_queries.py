@@ -25,7 +25,7 @@ from .state import State
 Rows = Sequence[Sequence[Any]]
 
 # A server reads no further request while its answer waits to be read, so all of them must fit into the sockets.
-_MOST_CHARACTERS_AHEAD = 30_000
+_MAX_CHARACTERS_AHEAD = 30_000
 
 
 class OwnQueries:
@@ -138,7 +138,7 @@ def _parts(queries: Sequence[str]) -> Iterator[list[str]]:
     """Divide the queries into lists that can be sent at once. The first of each may have any length."""
     part: list[str] = []
     for sql in queries:
-        if part and sum(map(len, part[1:])) + len(sql) > _MOST_CHARACTERS_AHEAD:
+        if part and sum(map(len, part[1:])) + len(sql) > _MAX_CHARACTERS_AHEAD:
             yield part
             part = []
         part.append(sql)

@@ -43,8 +43,8 @@ _log = Logger(__name__)
 
 _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
-_ATTEMPTS = 6  # for one piece of work, if the leadership keeps moving
-_DEATHS = 2  # connections that may die during it; the second is no coincidence
+_MAX_ATTEMPTS = 6  # for one piece of work, if the leadership keeps moving
+_MAX_LOST_CONNECTIONS = 2  # connections that may die during it; the second is no coincidence
 
 
 @dataclass
@@ -185,7 +185,7 @@ class Attempts:
     `is_short`: the caller knows that none of its statements runs for long.
     """
 
-    def __init__(self, rule: RetryRule, most: int = _ATTEMPTS, is_short: bool = False) -> None:
+    def __init__(self, rule: RetryRule, most: int = _MAX_ATTEMPTS, is_short: bool = False) -> None:
         self._rule = rule
         self._most = most
         self._is_short = is_short
@@ -197,7 +197,7 @@ class Attempts:
         self._failures += 1
         if error.code is None:  # the node did not answer
             self._deaths += 1
-        if self._failures == self._most or self._deaths == _DEATHS:
+        if self._failures == self._most or self._deaths == _MAX_LOST_CONNECTIONS:
             raise error
         self.check(error)
         clock.sleep(0.02 * self._failures)

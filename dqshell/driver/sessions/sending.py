@@ -20,7 +20,7 @@ from ...errors import Busy, ConnectionLost, NotSupportedError, ProgrammingError,
 from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
-from ...system.interrupts import MOMENT
+from ...system.interrupts import COMMIT_GRACE_SECONDS
 from ...system.log import Logger
 from ...wire import messages
 from ...wire.rows import Rows
@@ -270,7 +270,7 @@ class Sender:
         state, statement = self._state, self.statement
         is_confirmed = statement.reads and state.confirm_leader(self.begun)
         # An interrupt waits a moment for the answer to a commit, so that its outcome is usually known.
-        limit = ReplyTimeout(state.link, moment=MOMENT if self._would_commit else 0.0)
+        limit = ReplyTimeout(state.link, moment=COMMIT_GRACE_SECONDS if self._would_commit else 0.0)
         if statement.returning and not state.transaction.is_open:
             state.transaction.sent(statement, is_wrapped=True)  # we have the write lock already
             state.commits.begin_for_query(connection)

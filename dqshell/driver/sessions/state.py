@@ -17,7 +17,7 @@ from ..quirks.releases import KEEPS_TRANSACTIONS
 from ..routing.link import Link
 from ..routing.lost_locks import how_to_release
 from ..routing.reply import ReplyTimeout
-from ..routing.stale_reads import BEFORE_READING, QUICK
+from ..routing.stale_reads import QUICK_ANSWER_SECONDS, VOTE_BEFORE_READ_SECONDS
 from .counters import Counters
 from .foreign_keys import ForeignKeys
 from .large_commits import LargeCommits
@@ -30,7 +30,7 @@ _log = Logger(__name__)
 
 GIVEN_UP = "the rest of a result was given up"
 
-_IDLE = 1.0  # seconds of idle time after which a connection is checked before use
+_CHECK_AFTER_IDLE_SECONDS = 1.0  # seconds of idle time after which a connection is checked before use
 
 
 class Reads:
@@ -99,7 +99,7 @@ class State:
             return
         if not connection.is_valid():
             self.lose(NotSent("the connection was closed", node=connection.address), was_idle=True)
-        elif clock.monotonic() - connection.last_used >= _IDLE:
+        elif clock.monotonic() - connection.last_used >= _CHECK_AFTER_IDLE_SECONDS:
             connection.is_checking = True
             try:
                 self._check_after_pause(connection)
@@ -172,11 +172,11 @@ class State:
 
     @property
     def _time_for_a_vote(self) -> float:
-        return BEFORE_READING + 4 * self.link.delay
+        return VOTE_BEFORE_READ_SECONDS + 4 * self.link.delay
 
     def has_read(self, is_confirmed: bool, seconds: float) -> None:
         """The first rows have arrived, `seconds` after they were requested."""
-        is_quick = seconds < QUICK + 2 * self.link.delay
+        is_quick = seconds < QUICK_ANSWER_SECONDS + 2 * self.link.delay
         if not (is_confirmed and is_quick):
             self.reads.unconfirmed = True
         if not is_quick and self.link.kind.may(KEEPS_TRANSACTIONS) and self.link.voters is not None:

@@ -6,14 +6,14 @@ from ...errors import DatabaseError, NotApplied
 from ...sqltext.statement import Statement
 from ...system.log import Logger
 from ..node.connection import Connection
-from ..quirks.releases import OURS
+from ..quirks.releases import OUR_NAME_PREFIX
 
 _log = Logger(__name__)
 
 _OBJECTS = f"""SELECT
-    (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OURS}*')
+    (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OUR_NAME_PREFIX}*')
     + (SELECT count(*) FROM pragma_database_list WHERE name NOT IN ('main', 'temp'))"""
-_TOLD = 60  # characters of a statement that are shown
+_MAX_SHOWN_CHARACTERS = 60  # characters of a statement that are shown
 
 
 class TemporaryObjects:
@@ -41,7 +41,7 @@ class TemporaryObjects:
     @property
     def lost(self) -> str:
         """The lost objects as text; "" for none."""
-        return "; ".join(sql[:_TOLD] for sql in self._lost)
+        return "; ".join(sql[:_MAX_SHOWN_CHARACTERS] for sql in self._lost)
 
     def ran(self, statement: Statement, connection: Connection | None, in_transaction: bool) -> None:
         """Record a statement that was run. If it may have removed the last object, ask the server."""

@@ -19,9 +19,9 @@ from ...system import small_files
 _BEGIN = "-----BEGIN CERTIFICATE-----"
 _END = "-----END CERTIFICATE-----"
 _BASE64 = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/= ")
-_SHORTEST_KEY = 60  # characters; an Ed25519 key has 64
-_LONGEST_NAME = 100  # characters that a message shows; certificates may have names with thousands
-_NAMES_SHOWN = 8
+_MIN_KEY_CHARACTERS = 60  # an Ed25519 key has 64
+_MAX_NAME_CHARACTERS = 100  # characters that a message shows; certificates may have names with thousands
+_MAX_SHOWN_NAMES = 8
 
 # DER tags and encoded object identifiers.
 _EXTENSIONS = 0xA3
@@ -89,16 +89,16 @@ class Certificate:
         return (calendar.timegm((int(self.not_after[:4]), *parts)) - time.time()) / 86400
 
     def __str__(self) -> str:
-        names = [visible(name, _LONGEST_NAME) for name in self.dns_names + self.addresses]
-        if len(names) > _NAMES_SHOWN:
-            names[_NAMES_SHOWN:] = [f"and {len(names) - _NAMES_SHOWN} more"]
+        names = [visible(name, _MAX_NAME_CHARACTERS) for name in self.dns_names + self.addresses]
+        if len(names) > _MAX_SHOWN_NAMES:
+            names[_MAX_SHOWN_NAMES:] = [f"and {len(names) - _MAX_SHOWN_NAMES} more"]
         state = ""
         if self.not_after < _now():
             state = " (EXPIRED)"
         elif not self.is_current:
             state = " (NOT YET VALID)"
         return (
-            f"{visible(self.subject, _LONGEST_NAME)}, names: {', '.join(names) or 'none'}, "
+            f"{visible(self.subject, _MAX_NAME_CHARACTERS)}, names: {', '.join(names) or 'none'}, "
             f"valid {_day(self.not_before)} to {_day(self.not_after)}{state}, SHA-256 {self.sha256}"
         )
 
@@ -138,7 +138,7 @@ def is_text(pem: str) -> bool:
     """Whether this is PEM text, even damaged, rather than a path. It may be a private key, so it is never shown."""
     if "-----" in pem or "\n" in pem:
         return True
-    is_base64 = len(pem) >= _SHORTEST_KEY and pem[0] not in "/.~" and not set(pem) - _BASE64
+    is_base64 = len(pem) >= _MIN_KEY_CHARACTERS and pem[0] not in "/.~" and not set(pem) - _BASE64
     return is_base64 and not os.path.exists(pem)
 
 

@@ -21,8 +21,8 @@ from ...system.interrupts import wait
 GIVEN_UP = frozenset((errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN))
 
 # Keepalive: seconds of silence before the first probe, seconds between probes, and how many may be lost.
-_WHILE_IDLE = (10, 5, 3)  # a machine that loses power does not close its connections
-_MOST_PROBES = 127  # that the kernel allows; while an answer is awaited, `Tcp.watch` decides
+_IDLE_KEEPALIVE = (10, 5, 3)  # a machine that loses power does not close its connections
+_MAX_KEEPALIVE_PROBES = 127  # that the kernel allows; while an answer is awaited, `Tcp.watch` decides
 
 _RESET, _ORDERLY = struct.pack("ii", 1, 0), struct.pack("ii", 0, 0)  # struct linger
 
@@ -65,7 +65,7 @@ class Tcp:
         self._is_probing = False
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        self._keep_alive(*_WHILE_IDLE)
+        self._keep_alive(*_IDLE_KEEPALIVE)
         self.discard_at_end(True)
 
     def _keep_alive(self, idle: int, interval: int, count: int) -> None:
@@ -125,7 +125,7 @@ class Tcp:
             self._acknowledged_at = time
         if not self._is_probing and time - self._silent_since > 0.4:
             self._is_probing = True  # a connection with nothing to send shows its state only by probes
-            self._keep_alive(1, 1 + int(patience) // _MOST_PROBES, _MOST_PROBES)
+            self._keep_alive(1, 1 + int(patience) // _MAX_KEEPALIVE_PROBES, _MAX_KEEPALIVE_PROBES)
         stalled = time - self._acknowledged_at
         if now.retransmits < 2:
             stalled = min(stalled, now.since_acknowledgement / 1e3) if now.probes > 2 else 0.0
@@ -138,4 +138,4 @@ class Tcp:
         self._seen = None
         if self._is_probing:
             self._is_probing = False
-            self._keep_alive(*_WHILE_IDLE)
+            self._keep_alive(*_IDLE_KEEPALIVE)

@@ -24,10 +24,10 @@ _REQUEST = (
     "POST {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: dqshell\r\nContent-Length: 0\r\n"
     "Upgrade: dqlite\r\nX-Dqlite-Version: 1\r\n\r\n"
 )
-_UNKNOWN_PATH = 404
+_HTTP_NOT_FOUND = 404
 _WRONG_HOST = "Invalid request address"  # in the body of a refusal
-_LONGEST_HEADER = 1 << 14
-_LONGEST_BODY = 1 << 12
+_MAX_HEADER_BYTES = 1 << 14
+_MAX_BODY_BYTES = 1 << 12
 
 _NO_HTTP = "If there is no HTTPS server in front of dqlite, use --transport tls."
 _IP_ADDRESS = re.compile(r"([\d.]+|\[.+\]):\d+")
@@ -81,7 +81,7 @@ class Upgrade:
                 stream.if_ended = stream.if_silent = ""
                 return stream
             stream.close()
-            if not paths or refusal[0] != _UNKNOWN_PATH:
+            if not paths or refusal[0] != _HTTP_NOT_FOUND:
                 status, reason, body = refusal
                 checked_host = host if self._checks_host else ""
                 raise _refusal(status, reason, body, address, checked_host) from _kind_of_answer(status, body)
@@ -178,7 +178,7 @@ def _read_head(stream: Stream, address: str, deadline: float) -> bytes:
     """Read the status line and the headers, byte by byte, because what follows them belongs to dqlite."""
     data = bytearray()
     byte = memoryview(bytearray(1))
-    while not data.endswith(b"\r\n\r\n") and len(data) < _LONGEST_HEADER:
+    while not data.endswith(b"\r\n\r\n") and len(data) < _MAX_HEADER_BYTES:
         if not stream.receive_into(byte, _seconds_left(deadline)):
             break
         data += byte
@@ -190,8 +190,8 @@ def _read_head(stream: Stream, address: str, deadline: float) -> bytes:
 def _body_length(head: bytes, status: int) -> int:
     """How many bytes of the body to wait for."""
     if length := re.search(rb"^content-length: *(\d{1,9})\b", head, re.IGNORECASE | re.MULTILINE):
-        return min(int(length[1]), _LONGEST_BODY)
-    return 0 if status // 100 == 1 else _LONGEST_BODY  # informational responses have none
+        return min(int(length[1]), _MAX_BODY_BYTES)
+    return 0 if status // 100 == 1 else _MAX_BODY_BYTES  # informational responses have none
 
 
 def _why_ended(stream: Stream) -> str:
@@ -201,7 +201,7 @@ def _why_ended(stream: Stream) -> str:
 def _read_body(stream: Stream, length: int, deadline: float) -> bytes:
     """Read as much of the body as arrives. It only improves the error message."""
     data = bytearray()
-    buffer = memoryview(bytearray(_LONGEST_BODY))
+    buffer = memoryview(bytearray(_MAX_BODY_BYTES))
     deadline = min(deadline, clock.monotonic() + 1.0)
     try:
         while len(data) < length and (received := stream.receive_into(buffer, _seconds_left(deadline))):

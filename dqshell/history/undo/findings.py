@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from ...render.literals import expression
 
 THE_SCHEMA = "'the schema'"
-_STATEMENT_SIZE = 1 << 14  # characters of checks that one statement gets
+_MAX_STATEMENT_CHARACTERS = 1 << 14  # characters of checks that one statement gets
 
 
 def make_finding(subject: str, text: str, condition: str) -> str:
@@ -22,9 +22,9 @@ def with_reason(subject: str, why: str, condition: str) -> str:
 def record(table: str, findings: Iterable[str]) -> Iterator[str]:
     """Yield the lines that put the findings whose condition holds into a table, many with each statement."""
     groups: list[list[str]] = []
-    size = _STATEMENT_SIZE
+    size = _MAX_STATEMENT_CHARACTERS
     for finding in findings:
-        if size >= _STATEMENT_SIZE:
+        if size >= _MAX_STATEMENT_CHARACTERS:
             groups.append([])
             size = 0
         groups[-1].append(finding)

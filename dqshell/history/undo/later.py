@@ -26,7 +26,7 @@ from .timestamps import find_timestamps
 
 _Step = tuple[int, Change]  # with its entry
 _Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
-_MOST_REBUILT = 50  # entries; the whole database is copied for each
+_MAX_REBUILT_ENTRIES = 50  # the whole database is copied for each
 
 
 @dataclass
@@ -189,7 +189,7 @@ class Later:
         """The values of the foreign keys at this entry, in those tables of which it has written no page."""
         if entry in self._signed:  # they prove nothing: an undo exchanges a row for its predecessor with an UPDATE
             return {}
-        if entry not in self._untouched and len(self._untouched) < _MOST_REBUILT:
+        if entry not in self._untouched and len(self._untouched) < _MAX_REBUILT_ENTRIES:
             [frames] = [event.frames for event in self._log.events if event.index == entry]
             assert frames
             found = self._untouched[entry] = {}

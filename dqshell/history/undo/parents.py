@@ -19,7 +19,7 @@ from .identity import Identity
 from .rows import UndoneRow
 from .terms import exists, is_row, label, values_of
 
-_LONGEST_COMPARED = 1000  # characters or bytes of a value
+_MAX_COMPARED_VALUE_LENGTH = 1000  # characters or bytes of a value
 
 
 class Check(NamedTuple):
@@ -88,7 +88,7 @@ class Parents:
             name: value
             for name, value in fields.items()
             if not time_of(value)
-            and not (isinstance(value, (str, bytes)) and len(value) > _LONGEST_COMPARED)
+            and not (isinstance(value, (str, bytes)) and len(value) > _MAX_COMPARED_VALUE_LENGTH)
             and not (self._application and self._application.is_secret(row.table, name, fields))
         }
 

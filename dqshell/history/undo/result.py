@@ -24,8 +24,8 @@ from .terms import (
 )
 
 _FAILED = "nothing was undone: see the list above"
-_FUTILE = "nothing was undone: each row is listed above, or has its old values already"
-_STALE = "nothing was undone: the tables or triggers differ from those in the data directory"
+_NOTHING_TO_UNDO = "nothing was undone: each row is listed above, or has its old values already"
+_SCHEMA_DIFFERS = "nothing was undone: the tables or triggers differ from those in the data directory"
 _ROWS = "count(*) || iif(count(*) = 1, ' row', ' rows')"
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
@@ -178,7 +178,7 @@ class ResultCheck:
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
         if self._partial:
-            yield _verdict_trigger(_FUTILE, "old.what IS NULL")
+            yield _verdict_trigger(_NOTHING_TO_UNDO, "old.what IS NULL")
             yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE NOT {self._has_restored()};"
         else:
             yield _verdict_trigger(_FAILED)
@@ -201,7 +201,7 @@ def with_advice(lines: Sequence[str], advice: str) -> list[str]:
 
 def _verdict_trigger(message: str, condition: str = "1") -> str:
     """RAISE is allowed only in a trigger. A DELETE runs it for each finding."""
-    stale = f"SELECT RAISE(ROLLBACK, '{_STALE}') WHERE old.what = {THE_SCHEMA};"
+    stale = f"SELECT RAISE(ROLLBACK, '{_SCHEMA_DIFFERS}') WHERE old.what = {THE_SCHEMA};"
     failed = f"SELECT RAISE(ROLLBACK, {text_literal(message)}) WHERE {condition};"
     return f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {stale} {failed} END;"
 

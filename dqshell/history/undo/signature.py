@@ -9,7 +9,7 @@ If the undo allocates or frees pages, the first page changes anyway, and the ent
 
 from __future__ import annotations
 
-from ...data_directory.header import AUTO_VACUUM, COUNTER, FREE_LIST
+from ...data_directory.header import AUTO_VACUUM_OFFSET, CHANGE_COUNTER_OFFSET, FREE_LIST_OFFSET
 from ..log import Log, LogEvent
 from ..moment import Moment
 
@@ -55,8 +55,8 @@ class Signatures:
         old = _first_page(moment, previous) if previous else moment.of(self._database).read(1)
         new = _first_page(moment, event)
         # Any transaction leaves the page as it was if it frees as many pages as it allocates.
-        first_free = int.from_bytes(new[FREE_LIST : FREE_LIST + 4], "big")
-        if first_free in event.frames.numbers or any(new[AUTO_VACUUM : AUTO_VACUUM + 4]):
+        first_free = int.from_bytes(new[FREE_LIST_OFFSET : FREE_LIST_OFFSET + 4], "big")
+        if first_free in event.frames.numbers or any(new[AUTO_VACUUM_OFFSET : AUTO_VACUUM_OFFSET + 4]):
             return False
         return old is not None and _content(old) == _content(new)
 
@@ -67,4 +67,4 @@ def _first_page(moment: Moment, event: LogEvent) -> bytes:
 
 
 def _content(page: bytes) -> bytes:
-    return page[:COUNTER] + page[COUNTER + 4 : _WRITER.start] + page[_WRITER.stop :]
+    return page[:CHANGE_COUNTER_OFFSET] + page[CHANGE_COUNTER_OFFSET + 4 : _WRITER.start] + page[_WRITER.stop :]

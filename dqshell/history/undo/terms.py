@@ -12,13 +12,15 @@ from .current_schema import CurrentTable
 from .rows import UndoneRow
 
 _TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}
-_LONGEST_CHAIN = 100  # operators; SQLite refuses an expression that is more than 1,000 deep
+_MAX_CHAINED_OPERATORS = 100  # SQLite refuses an expression that is more than 1,000 deep
 
 
 def joined(operator: str, terms: Sequence[str]) -> str:
     """Join terms with an operator. Many are grouped in parentheses, which keeps the expression shallow."""
-    if len(terms) > _LONGEST_CHAIN:
-        groups = [terms[start : start + _LONGEST_CHAIN] for start in range(0, len(terms), _LONGEST_CHAIN)]
+    if len(terms) > _MAX_CHAINED_OPERATORS:
+        groups = [
+            terms[start : start + _MAX_CHAINED_OPERATORS] for start in range(0, len(terms), _MAX_CHAINED_OPERATORS)
+        ]
         terms = [f"({operator.join(group)})" for group in groups]
     return operator.join(terms)
 

@@ -44,8 +44,8 @@ _IF_IT_IS_A_ROW = (
     "If it is the header, all is well, and -H avoids this warning."
 )
 _NAME_THEM = "Create the table first, or name its columns with --columns NAME,..."
-_SAMPLE = 1000  # objects whose keys become the first columns
-_FEW = 20  # columns that are listed individually
+_SAMPLE_OBJECTS = 1000  # objects whose keys become the first columns
+_MAX_LISTED_COLUMNS = 20
 
 
 class ColumnChoice:
@@ -76,7 +76,7 @@ class ColumnChoice:
                 others = iter(records)
             else:  # do not wait for more from a pipe
                 others = _at_hand(records)
-            sample = [first, *islice(others, _SAMPLE)]
+            sample = [first, *islice(others, _SAMPLE_OBJECTS)]
             return self._create_for_objects(sample, source), sample
         names = field_texts(records.fields(first))
         while len(names) > 1 and not names[-1]:  # each line ends with a separator
@@ -150,10 +150,10 @@ class ColumnChoice:
     def _explain_texts(self, obstacles: dict[str, str]) -> None:
         """Say why these columns of numbers are TEXT, in which max() and > give answers that few would expect."""
         notice = self._console.notice
-        for name, value in islice(obstacles.items(), _FEW):
+        for name, value in islice(obstacles.items(), _MAX_LISTED_COLUMNS):
             reason = "would change as a number" if is_number(value) else "is not a number"
             notice(f"the column {name} is TEXT, because {reprlib.repr(value)} {reason}")
-        if len(obstacles) > _FEW:
+        if len(obstacles) > _MAX_LISTED_COLUMNS:
             notice(f"{len(obstacles)} columns in all are TEXT for such reasons")
         notice("TEXT is compared letter by letter, so '9' is greater than '10'")
         if any(map(is_number, obstacles.values())):
@@ -213,7 +213,7 @@ class ColumnChoice:
 
 def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
     """The columns of a new table, for a notice. Their types are shown only if some are for numbers."""
-    if len(names) > _FEW:
+    if len(names) > _MAX_LISTED_COLUMNS:
         return f"{len(names)} columns"
     if not set(types) <= {"TEXT", ""}:
         names = [f"{name} {type}" for name, type in zip(names, types, strict=True)]

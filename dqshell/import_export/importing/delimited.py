@@ -74,7 +74,7 @@ class DelimitedRecords(RecordsInLines):
         self._parts = 0  # of the last line that are not read yet
         self._is_over = False  # csv has asked for a line after the last one
         self._beginnings = _opening_quotes(separators)
-        csv.field_size_limit(records.MAX_RECORD)
+        csv.field_size_limit(records.MAX_RECORD_BYTES)
         self._fields: Iterator[list[str]]
         if self._is_ascii:
             self._fields = self._split()

@@ -21,7 +21,7 @@ Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
 _DELIMITERS = ",;\t|"
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|", "space": " "}
-_LINES = 200  # lines that are examined
+_SAMPLE_LINES = 200
 _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
 _NUMBER = re.compile(r"\s*[-+]?[0-9][0-9.,' ]*%?\s*")
 
@@ -87,7 +87,7 @@ def find(
     head = text.decode("utf-8", "replace")
     lines = head.split("\n")
     lines = lines[:-1] or lines  # the last line may be incomplete
-    lines = [line.removesuffix("\r") for line in lines[form.skip_lines : form.skip_lines + _LINES]]
+    lines = [line.removesuffix("\r") for line in lines[form.skip_lines : form.skip_lines + _SAMPLE_LINES]]
     first = lines[0].strip('"') if lines else ""
     if first.lower().startswith("sep=") and len(first) == len("sep=;"):  # Excel's way to name the separator
         delimiter = delimiter or first[-1]
@@ -123,7 +123,7 @@ def _without_margins(records: list[Numbered], form: Form, listener: Listener) ->
 
 def is_table(head: bytes) -> bool:
     """Whether a file without tabs has several columns."""
-    lines = head.decode("utf-8", "replace").splitlines()[:_LINES]
+    lines = head.decode("utf-8", "replace").splitlines()[:_SAMPLE_LINES]
     return any(_Shape(_records(lines, Separators(delimiter))).is_table for delimiter in ",;|")
 
 

@@ -13,8 +13,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-_ROWS = 200
-_SHOWN = 60  # characters
+_SAMPLE_ROWS = 200
+_MAX_SHOWN_CHARACTERS = 60
 _WORDS, _YEAR, _DATE, _NUMBER = "words", "year", "date", "number"
 _KINDS = {
     _YEAR: r"(19|20)\d\d",
@@ -27,12 +27,12 @@ _KINDS = {
 
 def doubt_about_names(records: Sequence[tuple[int, Sequence[object]]]) -> str:
     """A warning if the first record looks like the others; otherwise "". Each record comes with its line."""
-    rows = [field_texts(fields) for _, fields in records[:_ROWS]]
+    rows = [field_texts(fields) for _, fields in records[:_SAMPLE_ROWS]]
     if not rows or not _is_like_a_row(rows[0], rows[1:]):
         return ""
     shown = ", ".join(rows[0])
-    if len(shown) > _SHOWN:
-        shown = f"{shown[:_SHOWN]}..."
+    if len(shown) > _MAX_SHOWN_CHARACTERS:
+        shown = f"{shown[:_MAX_SHOWN_CHARACTERS]}..."
     return f"line {records[0][0]} was taken as the header and not imported, but it looks like a row: {shown}"
 
 

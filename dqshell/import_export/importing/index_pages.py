@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from functools import partial
 
-from ...driver.bulk.insert import ROWS
-from ...driver.sessions.large_loads import PAGE
+from ...driver.bulk.insert import MAX_BATCH_ROWS
+from ...driver.sessions.large_loads import CHANGED_PAGE_BYTES
 from ...sqltext.schema import SchemaReader
 from .table import TargetTable, ask
 
-_FEW = 2000  # rows, which are not worth a look at the table
-_ENTRIES = 60  # in a page of an index; with UUIDs as keys, 110,000 rows have ended a leader
+_MIN_ROWS_FOR_ESTIMATE = 2000  # rows, which are not worth a look at the table
+_ENTRIES_PER_PAGE = 60  # in a page of an index; with UUIDs as keys, 110,000 rows have ended a leader
 
 
 class IndexPages:
@@ -29,13 +29,13 @@ class IndexPages:
         """The bytes that so many more rows add to the load. Raises Error."""
         self._rows += rows
         if self._indexes is None:
-            if self._rows < _FEW:
+            if self._rows < _MIN_ROWS_FOR_ESTIMATE:
                 return 0
             rows = self._rows
             self._indexes = self._look()
         # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
-        pages_for_a_row = min(self._rows / _ENTRIES / ROWS, 1.0)
-        return rows * self._indexes * pages_for_a_row * PAGE
+        pages_for_a_row = min(self._rows / _ENTRIES_PER_PAGE / MAX_BATCH_ROWS, 1.0)
+        return rows * self._indexes * pages_for_a_row * CHANGED_PAGE_BYTES
 
     def _look(self) -> int:
         """Return the number of indexes, and add the rows that the table has."""

@@ -21,12 +21,12 @@ from ...errors import DataError, InterfaceError
 from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
 from ...wording import counted
-from .records import MAX_RECORD, Record, Records, RecordsInLines, text_of
+from .records import MAX_RECORD_BYTES, Record, Records, RecordsInLines, text_of
 from .text import Text
 
-_READ = 1 << 18
+_READ_BYTES = 1 << 18
 _BLANKS = " \t\r\n"
-_NEAR_END = 12  # characters before the end at which an incomplete value may look invalid
+_NEAR_END_CHARACTERS = 12  # characters before the end at which an incomplete value may look invalid
 _INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
 
 
@@ -148,7 +148,9 @@ class JsonValues(Records):
             except ValueError as error:
                 error_offset = getattr(error, "pos", 0)
                 # The value may only be incomplete, because the buffer ends in the middle of it.
-                is_cut = error_offset >= len(self._buffer) - _NEAR_END or str(error).startswith("Unterminated string")
+                is_cut = error_offset >= len(self._buffer) - _NEAR_END_CHARACTERS or str(error).startswith(
+                    "Unterminated string"
+                )
                 if is_cut and self._read_more():
                     continue
                 self._line += self._buffer.count("\n", self._offset, error_offset)
@@ -167,13 +169,13 @@ class JsonValues(Records):
         if self._ended:
             return False
         left = len(self._buffer) - self._offset
-        if left > MAX_RECORD:
-            raise InterfaceError(f"line {self._line}: a value of more than {MAX_RECORD >> 20} MiB")
+        if left > MAX_RECORD_BYTES:
+            raise InterfaceError(f"line {self._line}: a value of more than {MAX_RECORD_BYTES >> 20} MiB")
         parts = [self._buffer[self._offset :]]
         self._offset = 0
         size = 0
         while size <= left:  # doubles the text, so that long values are not parsed too often
-            data = self._text.read(_READ)
+            data = self._text.read(_READ_BYTES)
             parts.append(self._decode(data, not data))
             size += len(data)
             if not data:

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from ...driver import Value
 from ...driver.bulk.batch import MAX_PARAMS, Rejected, most_rows
-from ...driver.bulk.insert import ROWS, SIZE, Bulk
+from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ...driver.sessions.large_loads import LoadStopped
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, Error, LocalProtocolError, Outcome, Partial
@@ -85,7 +85,7 @@ class Loading:
         self.skipped += 1
 
     def run(
-        self, rows: RowMaker, source: ImportSource, console: Console, batch: int = ROWS, **bulk_options: Any
+        self, rows: RowMaker, source: ImportSource, console: Console, batch: int = MAX_BATCH_ROWS, **bulk_options: Any
     ) -> None:
         """Load all records.
 
@@ -180,7 +180,7 @@ class Loading:
                 # Before the next step, because reporting it twice is better than never.
                 self._waiting.append((rows_before, Rejected(record, (), row)))
                 self._bad.append(self.read)
-                if len(self._waiting) >= ROWS:
+                if len(self._waiting) >= MAX_BATCH_ROWS:
                     bulk.flush()
                 self.settle()
             else:
@@ -287,7 +287,7 @@ class ReadAhead:
 
         Never waits, and never raises: errors are raised when their record is reached.
         """
-        has_enough = self._ahead >= min(self._batch, ROWS) or self._read - self._taken > SIZE
+        has_enough = self._ahead >= min(self._batch, MAX_BATCH_ROWS) or self._read - self._taken > MAX_BATCH_BYTES
         if self._error is not None or has_enough:
             return False
         self._source.is_ahead = True
@@ -317,6 +317,6 @@ class ReadAhead:
                 self._left = self._batch
             chunk.size = self._source.size
             # After a chunk of large records, take them singly, so that a statement stays small.
-            self._next_count = self._usual_count if chunk.size - self._read < SIZE else 1
+            self._next_count = self._usual_count if chunk.size - self._read < MAX_BATCH_BYTES else 1
             self._read = chunk.size
         return chunk

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ...driver.bulk.insert import ROWS
+from ...driver.bulk.insert import MAX_BATCH_ROWS
 from ...errors import InterfaceError
 from .dialect import Form
 from .reading import form_of
@@ -26,7 +26,7 @@ class ImportPlan:
         header: bool = False,
         skip: int = 0,
         null: str | None = None,
-        batch: int = ROWS,
+        batch: int = MAX_BATCH_ROWS,
         stops: bool = True,
         reject: str = "",
         types: str = DETECTED,

@@ -20,9 +20,9 @@ class Readable(Protocol):
     def read(self, size: int) -> bytes: ...
 
 
-_READ = 1 << 18
+_READ_BYTES = 1 << 18
 _MARK = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
-MAX_RECORD = 128 << 20  # bytes; a longer record has a quote that was never closed
+MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
 
 class Records:
@@ -149,7 +149,7 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
     parts: list[bytes] = []  # of an incomplete line
     size = 0
     mark = _MARK  # removed only from the first block
-    while data := file.read(_READ):
+    while data := file.read(_READ_BYTES):
         block, ends, data = data.rpartition(separator)
         if ends:
             yield b"".join([*parts, block]).removeprefix(mark), True
@@ -158,8 +158,8 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
             mark = b""
         parts.append(data)
         size += len(data)
-        if size > MAX_RECORD:
-            raise InterfaceError(f"a record of more than {MAX_RECORD >> 20} MiB cannot be imported")
+        if size > MAX_RECORD_BYTES:
+            raise InterfaceError(f"a record of more than {MAX_RECORD_BYTES >> 20} MiB cannot be imported")
     if data := b"".join(parts).removeprefix(mark):
         yield data, False
 

@@ -24,7 +24,7 @@ from .records import Record, Records
 # A number as SQLite reads it.
 _is_number = re.compile(r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*", re.ASCII).fullmatch
 
-_DIGITS = 18  # that an integer can have for certain
+_SAFE_INTEGER_DIGITS = 18  # that an integer can have for certain
 _QUOTES = "; if some fields are quoted, use --quote '\"'"
 
 
@@ -236,7 +236,7 @@ class RowMaker:
             if any(mark in value for mark in ".eE"):
                 return float(value) if abs(float(value)) < inf else value
             # Forty characters are enough to see that it is too large, and Python refuses very long integers.
-            if len(value) > _DIGITS and not -(1 << 63) <= int(value[:40]) < 1 << 63:
+            if len(value) > _SAFE_INTEGER_DIGITS and not -(1 << 63) <= int(value[:40]) < 1 << 63:
                 self.rounded += 1
             return value
         if value.lower().lstrip("+-") in ("inf", "infinity"):  # as sqlite3, PostgreSQL and earlier exports write it
@@ -268,7 +268,7 @@ def _are_integers(column: Sequence[Value]) -> bool:
         text = "".join(column)  # type: ignore[arg-type]
         if not text.isascii() or "_" in text or "." in text:  # Python also reads 1_000, and other digits
             return False
-        if max(map(len, column)) > _DIGITS:  # type: ignore[arg-type]
+        if max(map(len, column)) > _SAFE_INTEGER_DIGITS:  # type: ignore[arg-type]
             return False
         # The first test is quick. With signs or blanks, `int` decides, by raising ValueError for what is no integer.
         return all(map(str.isdecimal, column)) or len(list(map(int, column))) > 0  # type: ignore[arg-type]

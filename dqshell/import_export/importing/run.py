@@ -25,8 +25,8 @@ from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, drop_if_empty
 
-_SHOWN = 5  # bad records that are shown if no file collects them
-_GARBAGE = 200_000  # objects before Python searches for reference cycles, which rows do not have
+_MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
+_GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference cycles, which rows do not have
 
 
 class Import:
@@ -55,7 +55,7 @@ class Import:
         """Import everything. Returns FAILED if records were rejected."""
         begun = self._console.clock()
         thresholds = gc.get_threshold()
-        gc.set_threshold(_GARBAGE)
+        gc.set_threshold(_GC_THRESHOLD_OBJECTS)
         with self._rejects:
             try:
                 self._run(source)
@@ -121,7 +121,7 @@ class Import:
     def _reject(self, rejected: Rejected) -> None:
         """Handle a row that could not be inserted."""
         self._rejected += 1
-        if self._rejected <= _SHOWN and not self._plan.reject:
+        if self._rejected <= _MAX_SHOWN_RECORDS and not self._plan.reject:
             self._console.caveat(f"line {rejected.line} is skipped: {rejected.error.message}")
         self._rejects.add(rejected)
 
@@ -137,7 +137,7 @@ class Import:
         summary = f"{counted(bulk.applied, 'row')} imported into {self._plan.table} {speed}"
         if self._rejected:
             summary += f", {self._rejected:,} rejected"
-        if self._rejected > _SHOWN and not self._plan.reject:
+        if self._rejected > _MAX_SHOWN_RECORDS and not self._plan.reject:
             summary += " (--reject FILE saves all of them, with reasons)"
         tell = self._console.caveat if self._rejected else self._console.notice
         tell(summary)
@@ -155,7 +155,9 @@ class Import:
                 f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
             )
         if rows.emptied:
-            columns = f"{plural(len(rows.emptied), 'column', 'columns')} {listed(sorted(rows.emptied), _SHOWN)}"
+            columns = (
+                f"{plural(len(rows.emptied), 'column', 'columns')} {listed(sorted(rows.emptied), _MAX_SHOWN_RECORDS)}"
+            )
             emptied = f"empty fields became NULL in the numeric {columns}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
                 caveat(f"{emptied}; if they are texts, drop the table and import again with --types text")

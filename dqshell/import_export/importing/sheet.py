@@ -26,13 +26,13 @@ _GET_IT = (
     "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: pip install -U openpyxl, pipx inject dqshell openpyxl, "
     "or, from Debian 13 on, apt install python3-openpyxl."
 )
-_MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
-_MOST_DATA = 1 << 30  # bytes of an unpacked sheet
-_SLOW_SIZE = 1 << 26  # bytes that take several seconds
+_MAX_TEXTS_BYTES = 1 << 28  # bytes of unpacked texts, which are loaded together
+_MAX_SHEET_BYTES = 1 << 30
+_SLOW_SHEET_BYTES = 1 << 26  # bytes that take several seconds
 _SAMPLE_ROWS = 20  # at the beginning of a sheet, in which a header or values are looked for
 _PROPERTIES = "docProps/app.xml"
-_PIECE = 1 << 20  # bytes
-_LONGEST = 1 << 14  # bytes of a formula's cell
+_PIECE_BYTES = 1 << 20
+_MAX_FORMULA_CELL_BYTES = 1 << 14
 # An empty text (t="str") is a result, too.
 _NO_RESULT = re.compile(
     rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(?:[^>]*/>|[^>]*>[^<]*</[^>]*>)'
@@ -104,7 +104,7 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     warnings.filterwarnings("ignore", module="openpyxl")
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
     size, is_ours = _inspect_archive(source.path)
-    if size > _SLOW_SIZE:
+    if size > _SLOW_SHEET_BYTES:
         listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = _open_workbook(source)
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
@@ -220,9 +220,9 @@ def _inspect_archive(path: str) -> tuple[int, bool]:
     largest = 0
     with ZipFile(path) as archive:
         for part in archive.infolist():
-            content, limit = "data", _MOST_DATA
+            content, limit = "data", _MAX_SHEET_BYTES
             if part.filename == "xl/sharedStrings.xml":
-                content, limit = "texts", _MOST_TEXTS
+                content, limit = "texts", _MAX_TEXTS_BYTES
             if part.file_size > limit:
                 raise InterfaceError(
                     f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much to import",
@@ -236,9 +236,9 @@ def _inspect_archive(path: str) -> tuple[int, bool]:
 def _check_formulas(part: IO[bytes]) -> None:
     """Raises InterfaceError if a formula has no result, since the program that wrote it does not calculate."""
     text = b""
-    while piece := part.read(_PIECE):
+    while piece := part.read(_PIECE_BYTES):
         raise_if_interrupted()
-        text = text[-_LONGEST:] + piece  # overlap, because a cell may span two pieces
+        text = text[-_MAX_FORMULA_CELL_BYTES:] + piece  # overlap, because a cell may span two pieces
         if match := _NO_RESULT.search(text):
             raise InterfaceError(
                 f"the formula in cell {match[1].decode()} has no result",

@@ -11,7 +11,7 @@ from .dialect import is_number
 from .records import Record, Records
 from .rows import Chunk
 
-_LEAST = 3  # with fewer columns, no record is suspicious
+_MIN_COLUMNS = 3  # with fewer columns, no record is suspicious
 
 
 class StrayRecords:
@@ -61,7 +61,7 @@ def _is_odd(fields: Sequence[object], neighbour: Sequence[object]) -> bool:
 
 
 def _is_sparse(fields: Sequence[object]) -> bool:
-    return len(fields) >= _LEAST and 2 * sum(field not in (None, "") for field in fields) <= len(fields)
+    return len(fields) >= _MIN_COLUMNS and 2 * sum(field not in (None, "") for field in fields) <= len(fields)
 
 
 def _is_total(fields: Sequence[object], above: Sequence[object]) -> bool:

@@ -16,7 +16,7 @@ from ...system.atomic_file import scratch_space
 from ...system.interrupts import raise_if_interrupted
 
 _PIECE_BYTES = 1 << 20
-_LONGEST_CELL_BYTES = 1 << 14
+_MAX_CELL_BYTES = 1 << 14
 _STRICT_MAIN = b"http://purl.oclc.org/ooxml/spreadsheetml/main"
 _NAMESPACES = {
     _STRICT_MAIN: b"http://schemas.openxmlformats.org/spreadsheetml/2006/main",
@@ -54,9 +54,9 @@ def _pieces(part: IO[bytes]) -> Iterator[bytes]:
     while data := part.read(_PIECE_BYTES):
         raise_if_interrupted()
         data = rest + data
-        end = data.rfind(b"<c ", -_LONGEST_CELL_BYTES)
+        end = data.rfind(b"<c ", -_MAX_CELL_BYTES)
         if end < 0:
-            end = data.rfind(b"<", -_LONGEST_CELL_BYTES)
+            end = data.rfind(b"<", -_MAX_CELL_BYTES)
         if end < 0:
             end = len(data)
         yield data[:end]

@@ -20,9 +20,9 @@ from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
 from ...system.interrupts import raise_if_interrupted
 from .records import Records
 
-_MOST_ZEROS = 10  # that are tried before the number of a repeated name
-_IN_A_LINE = 4  # columns of a CREATE TABLE
-_AT_ONCE = 1000  # records that are examined together
+_MAX_LEADING_ZEROS = 10  # that are tried before the number of a repeated name
+_COLUMNS_PER_LINE = 4  # columns of a CREATE TABLE
+_RECORDS_AT_ONCE = 1000
 
 
 def check_number(columns: int) -> None:
@@ -98,7 +98,7 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     folded = [fold(name) for name in raw]
     repeated = {name for name, count in Counter(folded).items() if count > 1}
     digits = len(str(len(raw)))
-    for zeros in range(_MOST_ZEROS + 1):
+    for zeros in range(_MAX_LEADING_ZEROS + 1):
         # Only this test pads all numbers to one length. The names themselves get just the zeros.
         tried = {
             f"{name}_{'0' * zeros}{place:0{digits}}" if name in repeated else name
@@ -119,7 +119,9 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     """The CREATE statement in sqlite3's layout. `table` and `types` are SQL; by default, all columns are TEXT."""
     pairs = zip(names, types or ["TEXT"] * len(names), strict=True)
     columns = [f"{quoted(name)} {declared}".rstrip() for name, declared in pairs]
-    lines = [", ".join(columns[begin : begin + _IN_A_LINE]) for begin in range(0, len(columns), _IN_A_LINE)]
+    lines = [
+        ", ".join(columns[begin : begin + _COLUMNS_PER_LINE]) for begin in range(0, len(columns), _COLUMNS_PER_LINE)
+    ]
     body = ",\n ".join(lines)
     return f"CREATE TABLE {table}(\n{body})"
 
@@ -192,10 +194,10 @@ def _are_mostly_numbers(texts: Sequence[str]) -> bool:
 def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
     """Yield the fields of many records at a time, in one flat list. Bad records are left out."""
     while True:
-        if taken := records.take(_AT_ONCE, width):
+        if taken := records.take(_RECORDS_AT_ONCE, width):
             yield taken.values  # type: ignore[misc]  # texts
             continue
-        batch = list(islice(records, _AT_ONCE))
+        batch = list(islice(records, _RECORDS_AT_ONCE))
         if not batch:
             return
         flat: list[str | None] = []

@@ -36,7 +36,7 @@ _KINDS = (
     (b"Rar!", "an archive of RAR", "Unpack it first."),
 )
 _WEB_PAGES = (b"<!doctype html", b"<html", b"<?xml", b"<table")
-_MOST = 1 << 18  # bytes that are read at once
+_READ_BYTES = 1 << 18
 
 # Letters that have the same code in Windows-1250, 1252, 1254 and Latin-1, and signs that all Windows encodings share.
 _LETTERS = "áâäçéëíîóôöúüßÁÂÄÇÉËÍÎÓÔÖÚÜ".encode("cp1252")
@@ -50,8 +50,8 @@ class Peeked:
 
     def __init__(self, file: Readable, least: int = 16) -> None:
         self._file = file
-        self.head = file.read(_MOST)
-        while len(self.head) < least and (more := file.read(_MOST)):
+        self.head = file.read(_READ_BYTES)
+        while len(self.head) < least and (more := file.read(_READ_BYTES)):
             self.head += more
         self._rest = self.head
 

@@ -9,7 +9,7 @@ from ...driver.sessions.exactly_once.token import CREATE_FOR_LOAD, TABLE, TABLE_
 from ...errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
 from .table import ask, drop_if_empty
 
-_AT_MOST = 0.5  # seconds for each cleanup step after an interrupt
+_CLEANUP_STEP_SECONDS = 0.5  # seconds for each cleanup step after an interrupt
 
 
 class Tokens:
@@ -34,7 +34,7 @@ class Tokens:
             return  # at worst, a row and its table remain, which `dqshell sessions` can remove
         if isinstance(error, Interrupted):  # a user who interrupts does not want to wait for a leader
             limits = self._session.limits
-            limits.wait = limits.busy = limits.statement = _AT_MOST
+            limits.wait = limits.busy = limits.statement = _CLEANUP_STEP_SECONDS
         with suppress(Error, Cancelled):  # the progress of the import must still be reported
             self._session.connect()
             self._clean_up()

@@ -11,7 +11,7 @@ from hashlib import sha256
 from ..built_in import OF_MACHINES, is_kept_by_control_plane
 from ..kine import Kine, NewestRow, Row
 from ..protobuf import Object, Undecodable
-from ..resources import BUILT_IN, FLEETING, INTERNAL, SERVICES, ObjectKey, split
+from ..resources import BUILT_IN, INTERNAL, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey, split
 from ..values import Decoded, decode, dig, is_being_deleted, peek, records
 from .editing import FINALIZERS, STATUS, Path, with_field
 
@@ -129,7 +129,7 @@ def lasting(heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, ObjectKey]]
     """Yield the keys of objects other than leases and events."""
     for head in heads:
         key = split(head.name)
-        if key is not None and key.path not in FLEETING:
+        if key is not None and key.path not in SHORT_LIVED_RESOURCES:
             yield head, key
 
 

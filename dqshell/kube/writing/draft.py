@@ -19,7 +19,7 @@ from .steps import CREATING, Action, Step, retained
 
 Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
-_REMEMBERED = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # warnings need their values; there are few of them
+_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # warnings need their values; there are few of them
 
 
 class Draft:
@@ -83,7 +83,7 @@ class Draft:
             size = step.size + len(present.value)
             step = replace(step, size=size, seen=present.fingerprint(ignored), seen_uid=present.uid, ignored=ignored)
         self.steps[state.name] = step
-        if action is not Action.DELETE and state.key.path in _REMEMBERED:
+        if action is not Action.DELETE and state.key.path in _REMEMBERED_PATHS:
             self.written[state.name] = state
 
     def _is_sound(self, state: ObjectState) -> bool:

@@ -18,7 +18,7 @@ STATUS = ("status",)
 FINALIZERS = ("metadata", "finalizers")
 OWNERS = ("metadata", "ownerReferences")
 
-_OBJECT = 2  # the field of the envelope that holds the object
+_OBJECT_FIELD = 2  # the field of the envelope that holds the object
 # The API server adds these finalizers when a deletion begins.
 _ADDED_BY_DELETION = ("foregroundDeletion", "orphan", "customresourcecleanup.apiextensions.k8s.io")
 
@@ -83,7 +83,7 @@ def _with_json_field(value: bytes, path: Path, content: Any) -> bytes:
 
 def _typed_message(value: bytes) -> tuple[str, bytes]:
     """Return the name of the type of the object in an envelope, and its message."""
-    names, message = parts(value[len(PROTOBUF) :], 1, _OBJECT)
+    names, message = parts(value[len(PROTOBUF) :], 1, _OBJECT_FIELD)
     version, kind = (part.decode("utf-8", "replace") for part in parts(names, 1, 2))
     return type_name(version, kind), message
 
@@ -93,7 +93,7 @@ def _with_protobuf_field(value: bytes, path: Path, contents: list[Any]) -> bytes
     if _contents(type, message, path) == contents:
         return value
     edited = _edited(type, message, path, contents)
-    return PROTOBUF + _with_numbered_field(value[len(PROTOBUF) :], _OBJECT, [edited])
+    return PROTOBUF + _with_numbered_field(value[len(PROTOBUF) :], _OBJECT_FIELD, [edited])
 
 
 def _find_field(type: str, name: str) -> tuple[int, str]:

@@ -17,7 +17,7 @@ from .references import claim_of, volume_of
 from .steps import CREATING, RETAIN, Action, Step, policy_of
 from .volumes import named_volumes
 
-_NAMED = 10  # ports or Jobs in a sentence
+_MAX_NAMED_OBJECTS = 10  # ports or Jobs in a sentence
 
 
 def obstacles(draft: Draft) -> Iterator[str]:
@@ -74,7 +74,10 @@ def _is_being_erased(volume: ObjectState) -> bool:
 def _of_jobs(draft: Draft) -> Iterator[str]:
     jobs = [step for step in draft.steps.values() if step.key.path == "jobs" and step.action in CREATING]
     if names := [str(step.key) for step in jobs if _will_run(peek(step.new_value(b"")))]:
-        yield f"a Job that comes back unfinished will run again, even if it has finished since: {listed(names, _NAMED)}"
+        yield (
+            "a Job that comes back unfinished will run again, even if it has finished since: "
+            f"{listed(names, _MAX_NAMED_OBJECTS)}"
+        )
 
 
 def _will_run(job: Object) -> bool:
@@ -107,8 +110,8 @@ def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
         ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
     if ports:
         yield (
-            f"Kubernetes does not reserve the node {plural(len(ports), 'port')} {listed(ports, _NAMED)} again at once. "
-            "Until its next repair, within some minutes, a new Service may get the same port"
+            f"Kubernetes does not reserve the node {plural(len(ports), 'port')} {listed(ports, _MAX_NAMED_OBJECTS)} "
+            "again at once. Until its next repair, within some minutes, a new Service may get the same port"
         )
 
 

@@ -11,8 +11,8 @@ from .declared import CLAIMS, ObjectState, is_derived
 from .draft import Draft
 from .references import references_of, volume_of
 
-_RECENT = 600  # seconds
-_NAMED = 20  # objects that get a warning each
+_RECENT_DELETION_SECONDS = 600
+_MAX_NAMED_OBJECTS = 20  # objects that get a warning each
 
 
 def recently_deleted(source: Kine, heads: Iterable[NewestRow], revision: int) -> Iterator[str]:
@@ -21,7 +21,7 @@ def recently_deleted(source: Kine, heads: Iterable[NewestRow], revision: int) ->
     end = clock.time(revision)
     for head in sorted((head for head in heads if head.deleted), key=lambda head: -head.id):
         time = clock.time(head.id)
-        if end is not None and time is not None and end - time > _RECENT:
+        if end is not None and time is not None and end - time > _RECENT_DELETION_SECONDS:
             return
         yield head.name
 
@@ -39,14 +39,14 @@ def omissions(draft: Draft, source: Kine, names: Iterable[str]) -> Iterator[str]
         if references_of(state).partner not in missing and _can_stay(draft, state) and not is_derived(state, source)
     ]
     omitted.sort(key=lambda state: (state.key.path != CLAIMS.path, not references_of(state).is_passive))
-    for state in omitted[:_NAMED]:
+    for state in omitted[:_MAX_NAMED_OBJECTS]:
         what = f"{state.key} is left out, because it was deleted separately"
         if state.key.path == CLAIMS.path and not draft.present(volume_of(state)):
             yield f"{what}. It has no volume any more"
         else:
             undelete = shell_command("dqshell", "kube", "undelete", *state.key.words)
             yield f"{what}. To bring it back afterwards: {undelete}"
-    if len(omitted) > _NAMED:
+    if len(omitted) > _MAX_NAMED_OBJECTS:
         history = shell_command("dqshell", "kube", "history", "-A")
         yield f"{len(omitted):,} objects in all are left out for that reason. To find the others: {history}"
 

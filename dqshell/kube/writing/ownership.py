@@ -31,7 +31,7 @@ from .editing import OWNERS, with_field_of
 from .order import Group, in_order
 from .steps import CREATING, Action, Step
 
-_NAMED = 10  # objects in a sentence
+_MAX_NAMED_OBJECTS = 10
 
 
 def defer_owners(draft: Draft) -> None:
@@ -49,7 +49,7 @@ def defer_owners(draft: Draft) -> None:
             draft.steps[name] = replace(step, defers_owners=True)
     if without_history:
         draft.warnings.append(
-            f"the rollout history of {listed(sorted(without_history), _NAMED)} is left out. "
+            f"the rollout history of {listed(sorted(without_history), _MAX_NAMED_OBJECTS)} is left out. "
             "With it, Kubernetes may delete a workload again that has an owner"
         )
 

@@ -24,7 +24,7 @@ from .steps import RETAIN, policy_of
 _AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]
 _OWN_NAMESPACE = "kube-system"  # its uid stands for the cluster
 _LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
-_NAMED = 10  # objects in a sentence
+_MAX_NAMED_OBJECTS = 10
 
 # The reasons why an object is not made as it is in the backup.
 _ENDING = "the deletion had already begun when the backup was made"
@@ -73,7 +73,7 @@ class _Restoration:
         if ours and theirs and ours.uid != theirs.uid:
             draft.warnings.append("the backup is from another cluster: its kube-system has another uid")
         for reason, names in self._left.items():
-            draft.warnings.append(f"not changed, because {reason}: {listed(names, _NAMED)}")
+            draft.warnings.append(f"not changed, because {reason}: {listed(names, _MAX_NAMED_OBJECTS)}")
         return draft
 
     def _is_in_scope(self, key: ObjectKey) -> bool:

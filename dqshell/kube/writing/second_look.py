@@ -16,7 +16,7 @@ from .steps import RETAIN, Action, Step, policy_of
 _log = Logger(__name__)
 
 # k8s-dqlite looks for new rows once a second, and controllers act within another.
-SECONDS = 3.0
+REACTION_WAIT_SECONDS = 3.0
 
 
 @dataclass

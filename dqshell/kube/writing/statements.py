@@ -25,12 +25,12 @@ from .steps import Action, Conflict, NewRow, Step
 _log = Logger(__name__)
 
 # Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
-_QUICK, _SLOW = 0.015, 0.04  # seconds
-_LEAST, _MOST = 16_000, 128_000  # bytes in a statement
-_PER_STEP = 4_000  # for the pages of table and index
+_QUICK_STATEMENT_SECONDS, _SLOW_STATEMENT_SECONDS = 0.015, 0.04
+_MIN_STATEMENT_BYTES, _MAX_STATEMENT_BYTES = 16_000, 128_000
+_OVERHEAD_BYTES_PER_STEP = 4_000  # for the pages of table and index
 # A group beyond these limits takes several statements. Old servers take 255 parameters, and a step has up to four.
-_LARGEST_GROUP, _MOST_STEPS = 1_000_000, 63
-_ATTEMPTS = 20  # for keys that are written again and again between our reading and our statement
+_MAX_GROUP_BYTES, _MAX_GROUP_STEPS = 1_000_000, 63
+_MAX_ATTEMPTS = 20  # for keys that are written again and again between our reading and our statement
 
 # The ids of the new rows are consecutive, so the tombstone before a "recreate" gets the highest id plus `place`.
 _INSERT = """
@@ -86,15 +86,15 @@ def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Calla
     _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
     waiting = deque(groups)
     missing: set[str] = set()  # keys that are not as the plan wants them
-    limit = _LEAST * 2
+    limit = _MIN_STATEMENT_BYTES * 2
     try:
         while waiting:
             took = _write_batch(kine, _next_batch(waiting, limit), written, missing)
             written.longest = max(written.longest, took)
-            if took < _QUICK:
-                limit = min(limit * 2, _MOST)
-            elif took > _SLOW:
-                limit = max(limit // 2, _LEAST)
+            if took < _QUICK_STATEMENT_SECONDS:
+                limit = min(limit * 2, _MAX_STATEMENT_BYTES)
+            elif took > _SLOW_STATEMENT_SECONDS:
+                limit = max(limit // 2, _MIN_STATEMENT_BYTES)
             progress(f"written {len(written.done):,} of {total:,}")
             if waiting:
                 clock.sleep(min(took, 1.0))  # Kubernetes' turn
@@ -113,7 +113,7 @@ def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Calla
 
 
 def _size(group: Group) -> int:
-    return sum(step.size + _PER_STEP for step, _ in group)
+    return sum(step.size + _OVERHEAD_BYTES_PER_STEP for step, _ in group)
 
 
 def _is_protection(group: Group) -> bool:
@@ -123,8 +123,8 @@ def _is_protection(group: Group) -> bool:
 def _next_batch(waiting: deque[Group], limit: int) -> Group:
     """Take the steps of the next statement. The protection of volumes shares none with other steps."""
     batch = list(waiting.popleft())
-    count = min(len(batch), _MOST_STEPS)
-    while count > 1 and _size(batch[:count]) > _LARGEST_GROUP:
+    count = min(len(batch), _MAX_GROUP_STEPS)
+    while count > 1 and _size(batch[:count]) > _MAX_GROUP_BYTES:
         count -= 1
     if count < len(batch):
         waiting.appendleft(batch[count:])
@@ -136,7 +136,7 @@ def _next_batch(waiting: deque[Group], limit: int) -> Group:
 
 def _write_batch(kine: Kine, batch: Group, written: Written, missing: set[str]) -> float:
     """Write what can be written of a batch. Returns the seconds that its statement took."""
-    for _ in range(_ATTEMPTS):
+    for _ in range(_MAX_ATTEMPTS):
         ready = _prepare(kine, batch, written, missing)
         begun = clock.monotonic()
         if not ready or _insert(kine, ready, written):

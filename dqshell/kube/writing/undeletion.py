@@ -22,7 +22,7 @@ from .steps import Action
 _FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
 _EARLIER = "Try an earlier time with --at, or an older backup."
 # Finalizers that only wait, and so have done nothing yet.
-_WAITING = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
+_PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
 
 
 class NotThere(Error):
@@ -248,7 +248,7 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
         draft.cancel(present)
     else:  # it gets back the finalizers that have run already
         draft.cancel(present, partial(with_field_of, path=FINALIZERS, other=former.value))
-    finalizers = [str(name) for name in dig(former.object, *FINALIZERS, of=list) if name not in _WAITING]
+    finalizers = [str(name) for name in dig(former.object, *FINALIZERS, of=list) if name not in _PROTECTION_FINALIZERS]
     if finalizers and draft.action(present.name) is Action.CANCEL:
         draft.warnings.append(f"the finalizers of {present.key} may have begun their work: {', '.join(finalizers)}")
 

@@ -21,7 +21,7 @@ from .draft import Draft
 from .references import claim_of, references_of, stem_of, volume_of
 from .steps import RETAIN, Action, Step, policy_of
 
-_NAMED = 10  # volumes in a sentence
+_MAX_NAMED_VOLUMES = 10
 _REMOVING = (Action.DELETE, Action.REPLACE)
 
 
@@ -173,4 +173,4 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
 
 
 def named_volumes(names: list[str]) -> str:
-    return f"the {plural(len(names), 'volume')} {listed(names, _NAMED)}"
+    return f"the {plural(len(names), 'volume')} {listed(names, _MAX_NAMED_VOLUMES)}"

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ...errors import Cancelled, Error
 from ..script import Item, Script
 
-_MOST_BYTES_AHEAD = 16 << 20
+_MAX_BYTES_AHEAD = 16 << 20
 
 Piece = tuple[str | bytes, list[Item]]
 
@@ -72,7 +72,7 @@ class Source:
             yield from items
         if self._failure is not None or not (may_wait or _is_complete(self.file)):
             raise OutOfSight
-        while size < _MOST_BYTES_AHEAD:
+        while size < _MAX_BYTES_AHEAD:
             try:
                 piece = next(self._reading, None)
             except (Error, Cancelled, OSError) as failure:

@@ -243,7 +243,7 @@ def test_a_guard_lasts_as_long_as_one_of_its_flaws(sim, threads, monkeypatch, na
     is_on, sim.kind, own = GUARDS[name]
     sim.threads = threads
     assert sim.sqlite
-    monkeypatch.setattr(large_loads, "LARGE", 100_000)
+    monkeypatch.setattr(large_loads, "LARGE_LOAD_BYTES", 100_000)
     elsewhere = "1.12.0" if sim.kind is OLDEST else "1.0.0"  # a release of another kind
     for flaw in mended:
         monkeypatch.setattr(FLAWS[flaw], "first", elsewhere)

@@ -8,7 +8,7 @@ from itertools import combinations, permutations
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.leadership.leadership_round import LONG_REST, SHORT_REST
+from dqshell.cluster.leadership.leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS
 from dqshell.cluster.leadership.quorum_check import check_all
 from dqshell.cluster.status.findings import CHECK_THE_NETWORK, likely_causes
 from dqshell.driver.node.restart_marker import RestartMark
@@ -33,7 +33,7 @@ def test_a_sound_cluster_passes_with_the_transfers_that_the_plan_announces(sim, 
     step = cluster.step(without)
     assert cluster.run(step) is None
     assert (cluster.asked, step.next_leaders, step.failure) == (asked, list(map(address, asked)), "")
-    assert (sim.clock.pauses, sim.told.notices, sim.told.waits[-1]) == ([SHORT_REST] * (len(asked) - 1), [], "")
+    assert (sim.clock.pauses, sim.told.notices, sim.told.waits[-1]) == ([SHORT_REST_SECONDS] * (len(asked) - 1), [], "")
     assert cluster.said == Facts(*map(address, {*asked, 1, without}))
 
 
@@ -348,7 +348,7 @@ def test_in_a_series_nobody_leads_twice_and_transfers_are_further_apart(sim, clu
     cluster = cluster_of(5)
     cluster.prefer(1)
     first = cluster.step(5, earlier={})
-    assert (cluster.run(first), cluster.asked, sim.clock.pauses) == (None, [3, 2], [LONG_REST])
+    assert (cluster.run(first), cluster.asked, sim.clock.pauses) == (None, [3, 2], [LONG_REST_SECONDS])
     second = cluster.step(4, earlier=first.findings.heard)
     assert (second.next_leaders, cluster.run(second), cluster.asked) == ([], None, [3, 2])
 

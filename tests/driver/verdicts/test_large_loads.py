@@ -21,7 +21,7 @@ ROWS = [(f"{number:1000}",) for number in range(300)]
 @pytest.fixture(autouse=True)
 def _little_is_large(sim, monkeypatch):
     sim.kind = NEWEST
-    monkeypatch.setattr(large_loads, "LARGE", 100_000)
+    monkeypatch.setattr(large_loads, "LARGE_LOAD_BYTES", 100_000)
 
 
 def lose_leader(sim, fault=CRASH, at="COMMIT"):

@@ -241,7 +241,7 @@ def test_storing_goes_in_short_rounds_so_that_the_program_gets_its_turn(sim, ses
     sim.fail(MANY_ROWS, held_up(0.04, pages=2))
     result = session.run(MANY_ROWS)
     assert (session.keeper.store_result(), sim.clock.elapsed, result.fetchall()) == (False, 0, ALL_ROWS)
-    monkeypatch.setattr(exchange, "_ROUND", 1)
+    monkeypatch.setattr(exchange, "_MAX_READ_AHEAD_BYTES", 1)
     result = session.run(MANY_ROWS)
     assert (session.keeper.store_result(), is_sending(sim), result.fetchall()) == (False, True, ALL_ROWS)
 
@@ -260,7 +260,7 @@ def test_the_exit_waits_for_another_thread_only_during_a_result_and_not_for_ever
         with session.keeper:
             threads.sleep(100)
 
-    monkeypatch.setattr(background, "_TURN", limit)
+    monkeypatch.setattr(background, "_MAX_ROUND_SECONDS", limit)
     monkeypatch.setattr(Limits, "discard", limit)
     result = session.run(sql)
     threads.start(hold, ())

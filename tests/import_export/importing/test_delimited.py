@@ -97,7 +97,7 @@ PIECES = ["a", '"', ",", "\n", "\r", "\r\n", "b c", '""', '","', '"\n"', "\u00e9
 def test_whatever_is_malformed_is_read_as_by_python(text: str, at_once: int) -> None:
     expected = [fields for fields in csv.reader(TextIOWrapper(BytesIO(text.encode()), "utf-8", newline="")) if fields]
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(reader, "_READ", at_once)
+        patch.setattr(reader, "_READ_BYTES", at_once)
         records = DelimitedRecords(BytesIO(text.encode()), CSV)
         records.keeps_empty = True
         found = [fields for _, fields in records if fields != [""]]
@@ -116,7 +116,7 @@ FIELDS = st.none() | st.text(st.sampled_from('a", \n\r;'), max_size=4)
 def test_an_empty_field_is_null_unless_it_is_quoted(rows: list[list[str | None]], at_once: int, takes: bool) -> None:
     text = "".join(",".join(map(quoted, row)) + "\r\n" for row in rows)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(reader, "_READ", at_once)
+        patch.setattr(reader, "_READ_BYTES", at_once)
         records = DelimitedRecords(BytesIO(text.encode()), CSV)
         records.has_nulls = True
         found: list[list[str | None]] = []
@@ -132,7 +132,7 @@ def test_ascii_has_no_quotes(data: bytes, tmp_path: Path) -> None:
 
 
 def test_a_field_that_is_never_closed_does_not_fill_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(reader, "MAX_RECORD", 1000)
+    monkeypatch.setattr(reader, "MAX_RECORD_BYTES", 1000)
     with pytest.raises(InterfaceError, match="line 2: a field is too long: is a quote not closed"):
         list(DelimitedRecords(BytesIO(b'a,b\n"open,' + b"x,y\n" * 1000), CSV))
     with pytest.raises(InterfaceError, match="record of more than"):

@@ -95,7 +95,7 @@ def test_many_at_once_are_what_they_are_one_by_one(
     data = text.encode("utf-8", "surrogateescape")
     expected = one_by_one(reader(BytesIO(data)))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(reader_of, "_READ", block)
+        patch.setattr(reader_of, "_READ_BYTES", block)
         found = at_once(reader(BytesIO(data)), most)
     assert found == expected
 

@@ -57,7 +57,7 @@ def test_a_load_waits_for_a_writer_to_drop_the_table(load, other, monkeypatch):
 
 
 def test_a_session_that_ends_beside_a_writer_does_not_keep_the_table(cluster, database, load, other, monkeypatch):
-    monkeypatch.setattr("dqshell.driver.sessions.exactly_once.writes._GOODBYE", 60)
+    monkeypatch.setattr("dqshell.driver.sessions.exactly_once.writes._CLOSING_STATEMENT_SECONDS", 60)
     with Session(cluster.addresses, database, exactly_once=True) as session:
         session.run(INSERT)
         lock_until_one_is_refused(other, monkeypatch)

@@ -14,8 +14,12 @@ AREAS = {
             "dqshell/driver/sessions/exactly_once/writes.py": "*",
             "dqshell/driver/sessions/exactly_once/in_doubt.py": "* -describe",
             # How rows are packed into statements decides only the speed.
-            "dqshell/driver/pep249/executemany.py": "* -_FEW -_SUBQUERY -*._run -*._may_join -*._values -*._take*",
-            "dqshell/driver/bulk/insert.py": "* -CAREFUL_ROWS -*.check -_ROWS_YIELDED -*.add -*.extend -*_if_full",
+            "dqshell/driver/pep249/executemany.py": (
+                "* -_MAX_UNJOINED_ROWS -_SUBQUERY -*._run -*._may_join -*._values -*._take*"
+            ),
+            "dqshell/driver/bulk/insert.py": (
+                "* -MAX_CAREFUL_BATCH_ROWS -*.check -_SQLITE_ROW -*.add -*.extend -*_if_full"
+            ),
             "dqshell/driver/bulk/batch.py": "_ROW_ERRORS Batch.* InsertStatement.run InsertStatement.send",
         },
         tests=[

@@ -11,7 +11,7 @@ from ....errors import ConfigurationError, Error
 
 AGENT = "SSH_AUTH_SOCK"  # the variable by which ssh finds its agent; sudo removes it
 
-_STDERR = 2
+_STDERR_DESCRIPTOR = 2
 
 
 def variables_for(address: str, name: str, variables: Mapping[str, str]) -> dict[str, str]:
@@ -33,7 +33,7 @@ def start_command(
             command,
             shell=True,
             stdin=None if has_terminal else subprocess.DEVNULL,
-            stdout=_STDERR,
+            stdout=_STDERR_DESCRIPTOR,
             env=variables_for(address, name, variables),
         )
     except (OSError, ValueError) as error:

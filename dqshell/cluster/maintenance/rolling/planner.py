@@ -22,7 +22,8 @@ from ..undrain import Undrain, has_lent_vote
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
 from .state import Phase, RunState
 
-_FIRST_DATA = 3.0  # seconds for a new stand-by to get its first data; until then, it looks like a wiped node
+# Seconds for a new stand-by to get its first data; until then, it looks like a wiped node.
+_FIRST_DATA_WAIT_SECONDS = 3.0
 
 
 def await_members(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
@@ -33,7 +34,7 @@ def await_members(admin: Administrator, absent: Collection[str] = ()) -> list[Me
     admin.policy.awaited |= addresses
     if any(not one.answers and one.address in not_awaited for one in members):
         _, members = admin.members()
-    deadline = Deadline(_FIRST_DATA)
+    deadline = Deadline(_FIRST_DATA_WAIT_SECONDS)
     while any(one.replaced and one.address in addresses for one in members) and deadline.pause(0.1):
         _, members = admin.members()
     return members

@@ -15,12 +15,11 @@ from ....system import clock
 from ....system.atomic_file import scratch_file, scratch_space
 from ....system.deadline import Deadline
 
-# Seconds.
-_POLL = 0.02  # between two looks at the process
-_PAUSE = 1.0  # between two attempts
+_POLL_SECONDS = 0.02  # between two looks at the process
+_RETRY_PAUSE_SECONDS = 1.0
 
-_CANNOT_RUN = (126, 127)  # exit codes of a shell; a mistake, unless the program appears later in the boot
-_TAIL = 400  # bytes of the output that a message quotes
+_CANNOT_RUN_EXIT_CODES = (126, 127)  # exit codes of a shell; a mistake, unless the program appears later in the boot
+_QUOTED_OUTPUT_BYTES = 400
 
 
 def wait_until_ready(
@@ -31,7 +30,7 @@ def wait_until_ready(
     Unlike the command that restarts a node, it is killed at the time limit, and when we are interrupted. Its output
     would repeat itself each second, so only the end of it is shown, at the first failure and at the last.
     """
-    deadline = Deadline(max(seconds, _PAUSE))
+    deadline = Deadline(max(seconds, _RETRY_PAUSE_SECONDS))
     failure = ""
     try:
         while not deadline.has_passed:
@@ -44,9 +43,9 @@ def wait_until_ready(
             is_first = not failure
             failure = f"has exited with {code}: {output}" if output else f"has exited with {code}"
             if is_first:
-                tell = listener.warning if code in _CANNOT_RUN else listener.notice
+                tell = listener.warning if code in _CANNOT_RUN_EXIT_CODES else listener.notice
                 tell(f"waiting until {address} is ready; the command of --ready {failure}")
-            clock.sleep(_PAUSE)
+            clock.sleep(_RETRY_PAUSE_SECONDS)
     finally:
         listener.waiting("")
     raise TimedOut(
@@ -74,7 +73,7 @@ def _attempt(command: str, variables: Mapping[str, str], deadline: Deadline) -> 
             raise Error(f"cannot run the command of --ready: {error}") from None
         try:
             while process.poll() is None and not deadline.has_passed:
-                clock.sleep(_POLL)
+                clock.sleep(_POLL_SECONDS)
             return process.returncode, _tail(output)
         finally:
             if process.returncode is None:
@@ -85,6 +84,6 @@ def _attempt(command: str, variables: Mapping[str, str], deadline: Deadline) -> 
 
 def _tail(file: IO[bytes]) -> str:
     """The end of the file, on one line."""
-    start = max(os.fstat(file.fileno()).st_size - _TAIL, 0)
-    text = " ".join(os.pread(file.fileno(), _TAIL, start).decode("utf-8", "replace").split())
+    start = max(os.fstat(file.fileno()).st_size - _QUOTED_OUTPUT_BYTES, 0)
+    text = " ".join(os.pread(file.fileno(), _QUOTED_OUTPUT_BYTES, start).decode("utf-8", "replace").split())
     return f"...{text}" if start else text

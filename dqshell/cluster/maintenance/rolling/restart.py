@@ -20,8 +20,8 @@ from .watch import RestartWatch, Sighting
 
 _log = Logger(__name__)
 
-_POLL = 0.1  # seconds between two looks at the node
-_AFTER_FAILURE = 10.0  # seconds for which a node may still go down after its command has plainly failed
+_POLL_SECONDS = 0.1  # seconds between two looks at the node
+_FAILURE_GRACE_SECONDS = 10.0  # seconds for which a node may still go down after its command has plainly failed
 
 
 class Restart:
@@ -98,7 +98,7 @@ class Restart:
                 self._listener.waiting(
                     f"{self._turn.address} {what} ({deadline.elapsed:.0f} s of at most {seconds:g} s)"
                 )
-            clock.sleep(_POLL)
+            clock.sleep(_POLL_SECONDS)
         self._listener.waiting("")
 
     def _look(self) -> None:
@@ -150,9 +150,9 @@ class Restart:
         turn.command_exit = code
         if not may_have_worked(code):
             turn.has_failed = True
-            self._grace = Deadline(_AFTER_FAILURE)
+            self._grace = Deadline(_FAILURE_GRACE_SECONDS)
         elif code != 0:
-            self._reminder = Deadline(_AFTER_FAILURE)
+            self._reminder = Deadline(_FAILURE_GRACE_SECONDS)
         self._state.save()
         if code != 0:
             how = f"has exited with {code}, as it may at a reboot"

@@ -30,8 +30,8 @@ from .command import AGENT, running_pid
 from .options import Options
 from .state import Phase, RunState, Turn
 
-_STALE = 86400.0  # seconds after which the earlier restarts were probably for another purpose
-_RECENT = 600.0  # seconds for which the earlier run's quorum checks count
+_MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts were probably for another purpose
+_MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
 
 
 def resume(members: Members, named: Sequence[str], options: Options, listener: Listener) -> RunState:
@@ -67,8 +67,12 @@ def resume(members: Members, named: Sequence[str], options: Options, listener: L
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
     # A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do.
-    state.heard = {one: heard for one, heard in earlier.heard.items() if age < _RECENT or one in state.former_leaders}
-    if not goes_on and age >= _RECENT:
+    state.heard = {
+        one: heard
+        for one, heard in earlier.heard.items()
+        if age < _MAX_QUORUM_CHECK_AGE_SECONDS or one in state.former_leaders
+    }
+    if not goes_on and age >= _MAX_QUORUM_CHECK_AGE_SECONDS:
         state.leader = ""
         state.heard = {}
         state.former_leaders = set()  # they may well have restarted since
@@ -79,7 +83,7 @@ def resume(members: Members, named: Sequence[str], options: Options, listener: L
 
 def why_not_go_on(earlier: RunState, named: list[str], members: Members) -> str:
     """Why a run for the `named` nodes would start over; "" if it would continue the `earlier` one."""
-    if abs(time() - earlier.updated) >= _STALE:
+    if abs(time() - earlier.updated) >= _MAX_STATE_AGE_SECONDS:
         return "is too old"
     if earlier.named != named:
         return "was for other nodes"

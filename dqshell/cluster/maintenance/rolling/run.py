@@ -13,7 +13,7 @@ from ...leadership.quorum_check import QuorumCheckStep, is_needed, not_proven, w
 from ...membership.administrator import Administrator, still_present
 from ...planning import drain_records
 from ...planning.approval import Scope
-from ...planning.differences import OF_ANSWERING, Change
+from ...planning.differences import REACHABILITY_CHANGES, Change
 from ...planning.plan import Members, Plan
 from ...readiness.catch_up import why_unsafe
 from ...status.drain_marker import DrainMarker
@@ -32,9 +32,9 @@ from .state import Phase, Turn
 
 _log = Logger(__name__)
 
-_REPLANS = 3  # for each node
-_LOOKS = 3  # that a node which is back may miss
-_REBALANCE = 2.0  # seconds for an application to finish its own changes of the roles
+_MAX_REPLANS_PER_NODE = 3
+_MAX_MISSED_PROBES = 3  # that a node which is back may miss
+_REBALANCE_WAIT_SECONDS = 2.0  # seconds for an application to finish its own changes of the roles
 
 
 class RollingRestart:
@@ -61,7 +61,7 @@ class RollingRestart:
         """What the question about this run rests on. That all nodes are in service is checked before each turn."""
         state = self._state
         named = [*state.order, *([state.turn.address] if state.turn else [])]
-        ignored = [*OF_ANSWERING, Change.DRAINED]
+        ignored = [*REACHABILITY_CHANGES, Change.DRAINED]
         if not is_schedule_binding:
             ignored.append(Change.ROLE)
         return Scope(named=named, on_voters=is_schedule_binding, ignored=ignored)
@@ -218,10 +218,15 @@ class RollingRestart:
         after which a node has fallen silent.
         """
         changes = {one.change for one in self._admin.approval_of(plan).lapsed_by}
-        final = {Change.DRAINED, *OF_ANSWERING} if plan.next_leaders else {Change.DRAINED}
-        if not changes or changes & final or error.exit_code is ExitCode.UNKNOWN or self._replans >= _REPLANS:
+        final = {Change.DRAINED, *REACHABILITY_CHANGES} if plan.next_leaders else {Change.DRAINED}
+        if (
+            not changes
+            or changes & final
+            or error.exit_code is ExitCode.UNKNOWN
+            or self._replans >= _MAX_REPLANS_PER_NODE
+        ):
             return False
-        clock.sleep(_REBALANCE)
+        clock.sleep(_REBALANCE_WAIT_SECONDS)
         view = self._admin.survey()
         assert view.leader is not None
         if view.leader.address in plan.next_leaders:
@@ -243,7 +248,7 @@ class RollingRestart:
 
     def _look_at(self, node: Member) -> tuple[Members, Member]:
         """A look in which the node answers. Any other would not show its marker, which would then stay."""
-        for _ in range(_LOOKS):
+        for _ in range(_MAX_MISSED_PROBES):
             _, members = self._admin.members()
             node = still_present(members, node.id, node.address)
             if node.answers:

@@ -23,7 +23,7 @@ from ....system.shell_command import shell_command
 from ...planning.drain_records import digest, is_same_cluster
 from ...status.quorum import Member
 
-_VERSION = 1
+_FORMAT_VERSION = 1
 _FILE = "state.json"
 
 
@@ -99,7 +99,7 @@ class RunState:
         """Raises ConfigurationError."""
         self.updated = time()
         facts = {
-            "version": _VERSION,
+            "version": _FORMAT_VERSION,
             "members": {str(id): address for id, address in self.members.items()},
             "named": self.named,
             "command": self.command,
@@ -225,7 +225,7 @@ def _read(path: Path) -> RunState | None:
 
 
 def _parse(path: Path, facts: Any) -> RunState:
-    if facts["version"] != _VERSION:
+    if facts["version"] != _FORMAT_VERSION:
         raise state_file.Damaged
     return RunState(
         path,

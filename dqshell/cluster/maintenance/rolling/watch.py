@@ -16,7 +16,7 @@ from ....system import clock
 from ....system.deadline import Deadline
 from ...status.drain_marker import DrainMarker, read_marker
 
-_POLL = 0.1  # seconds between two questions to a node that must stay up
+_POLL_SECONDS = 0.1  # seconds between two questions to a node that must stay up
 
 
 class Sighting(Enum):
@@ -81,7 +81,7 @@ def stays_up(address: str, seconds: float, network: Network, listener: Listener)
         with network.connect(address) as connection:
             while not deadline.has_passed:
                 listener.waiting(f"{address} must stay up for another {deadline.left:.0f} s")
-                clock.sleep(_POLL)
+                clock.sleep(_POLL_SECONDS)
                 connection.describe()
     except DatabaseError:
         return False

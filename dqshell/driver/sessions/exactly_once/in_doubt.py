@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 _log = Logger(__name__)
 
 
-_MOMENT = 0.5  # seconds to wait for another writer before an earlier doubt is left for later
+_LOCK_WAIT_SECONDS = 0.5  # seconds to wait for another writer before an earlier doubt is left for later
 
 
 class Doubts:
@@ -114,7 +114,7 @@ class Doubts:
         if not self._has_looked:
             self._has_looked = True
             self._read_journal()
-        deadline = Deadline(_MOMENT)
+        deadline = Deadline(_LOCK_WAIT_SECONDS)
         for doubt in list(self._kept):
             if doubt is present or connection.closed:
                 continue

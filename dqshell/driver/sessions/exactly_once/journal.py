@@ -107,7 +107,7 @@ class Journal:
 def _read(path: str) -> list[Doubt]:
     """Read one file. Returns an empty list if somebody else has just settled it."""
     try:
-        return [state_file.load(path, _parse, small_files.QUOTES_SQL, errors="surrogateescape")]
+        return [state_file.load(path, _parse, small_files.MAX_FILE_WITH_SQL_BYTES, errors="surrogateescape")]
     except FileNotFoundError:
         return []
     except OSError as error:

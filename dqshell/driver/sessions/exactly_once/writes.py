@@ -22,7 +22,7 @@ from ...routing.reply import ReplyTimeout, Result
 from ..transaction import Transaction
 from .in_doubt import Doubts
 from .journal import Doubt, Journal
-from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
+from .token import ADVANCE_FAILED_CODE, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
 
 _log = Logger(__name__)
 
@@ -33,8 +33,8 @@ class Send(Protocol):
     def __call__(self, before: str = "", *, then_commit: bool = False) -> Result: ...
 
 
-_BY_ITSELF = ("DETACH", "VACUUM")  # SQLite cannot run them inside a transaction
-_GOODBYE = 1.0  # seconds for a session's last statement, which delays the user's exit
+_NON_TRANSACTIONAL_VERBS = ("DETACH", "VACUUM")  # SQLite cannot run them inside a transaction
+_CLOSING_STATEMENT_SECONDS = 1.0  # seconds for a session's last statement, which delays the user's exit
 
 
 class ExactlyOnce:
@@ -72,7 +72,7 @@ class ExactlyOnce:
             self._link.listener.notice("VACUUM cannot be part of a transaction: exactly_once does not cover it")
         if statement.pragma is not None:
             return not statement.reads and statement.pragma[0] in WRITING_PRAGMAS
-        return not statement.reads and not statement.is_local and statement.verb not in _BY_ITSELF
+        return not statement.reads and not statement.is_local and statement.verb not in _NON_TRANSACTIONAL_VERBS
 
     def run(
         self,
@@ -195,11 +195,13 @@ class ExactlyOnce:
 
     def _has_no_row(self, error: Error, connection: Connection) -> bool:
         """Whether a token failed because the table or the session's row was removed or changed."""
-        if connection.closed or not (isinstance(error, ProgrammingError) or error.code == ADVANCE_FAILED):
+        if connection.closed or not (isinstance(error, ProgrammingError) or error.code == ADVANCE_FAILED_CODE):
             return False
         # If the token itself succeeded, its number is taken. So only after a failed one, check whether the number is
         # free.
-        is_there = CommitToken(self._session, self._number).is_free if error.code == ADVANCE_FAILED else TABLE_EXISTS
+        is_there = (
+            CommitToken(self._session, self._number).is_free if error.code == ADVANCE_FAILED_CODE else TABLE_EXISTS
+        )
         return not self._has_rows(connection, is_there)
 
     def _without_row(self, connection: Connection) -> NotApplied:
@@ -287,12 +289,14 @@ class ExactlyOnce:
     def end(self, connection: Connection, transaction: Transaction) -> None:
         """Roll back an open transaction and remove the session's row. Failures do not matter."""
         if session := self.release():
-            limit = ReplyTimeout(self._link, min(_GOODBYE, self._link.limits.step), listener=Listener())
+            limit = ReplyTimeout(
+                self._link, min(_CLOSING_STATEMENT_SECONDS, self._link.limits.step), listener=Listener()
+            )
             try:
                 if transaction.is_open:
                     connection.exec(ROLLBACK, reply_timeout=limit)
                 remove = partial(connection.exec, end_session(session), reply_timeout=limit)
-                write_when_unlocked(connection, remove, _GOODBYE / 2)
+                write_when_unlocked(connection, remove, _CLOSING_STATEMENT_SECONDS / 2)
             except (DatabaseError, Cancelled, KeyboardInterrupt):  # all statements are finished and reported
                 pass
 
