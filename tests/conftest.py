@@ -27,7 +27,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
-from tests import sampling, summary
+from tests import costs, sampling, summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 from tests.isolation import is_isolated
@@ -55,6 +55,10 @@ settings.load_profile("dqshell")
 
 # All that is imported and collected is there to stay, and need not be looked through again and again.
 gc.disable()
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.register(costs)  # it has an option
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -13,17 +13,16 @@ import pytest
 
 from dqshell.sandbox import node
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
+from tests.costs import FOLDERS_WITH_NODES, needs_nodes
 
-_FOLDERS_WITH_NODES = {"aftermath", "partitions", "peers", "soak", "twin"}
-_FIXTURES_FOR_NODES = {"launcher", "free_port"}  # all fixtures for clusters use one of these
-_MARKS = {"slow", "thorough", "peers", "servers", "mixed"}
+_MARKS = {"slow", "thorough"}
 _PROGRAMS_WITH_NODES = {"dqlite-demo", "lxd", "incusd", "k8s-dqlite"}
 _LAUNCHER = 'case "$*" in *node.py*) : > "$0"; exit 1 ;; esac; exec "$@"'  # it still tells the version of libdqlite
 _NO_NODES = "--quick starts no node. If the test needs one, give it the fixture `launcher` or `free_port`."
 
 
 def pytest_ignore_collect(collection_path: Path) -> bool | None:
-    return collection_path.name in _FOLDERS_WITH_NODES or None
+    return collection_path.name in FOLDERS_WITH_NODES or None
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
@@ -33,7 +32,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 
 def _is_quick(item: pytest.Function) -> bool:
     marks = {mark.name for mark in item.iter_markers()}
-    return _MARKS.isdisjoint(marks) and _FIXTURES_FOR_NODES.isdisjoint(item.fixturenames)
+    return _MARKS.isdisjoint(marks) and not needs_nodes(item)
 
 
 @pytest.fixture(scope="session", autouse=True)

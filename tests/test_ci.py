@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import sys
 
 import pytest
 
-from tests import second_try
+from tests import costs
 from tests.cli.program import ROOT, surroundings
 
 pytestmark = pytest.mark.thorough
@@ -23,25 +24,52 @@ def test_matrix(case): pass
 @pytest.mark.parametrize("reason", ["no IPv6", "lxd is not installed (./dev peers)", "no IPv6"])
 def test_skipped(reason): pytest.skip(reason)
 
-def test_race(): assert False
 def test_fault(): assert False
 """
 
 
-def test_a_run_samples_sums_up_and_retries_only_what_is_listed(tmp_path, monkeypatch):
+def test_a_run_samples_and_sums_up(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "test_it.py").write_text(SUITE)
     words = [sys.executable, "-m", "pytest", "-p", "tests.sampling", "-p", "tests.summary", "-m", "not slow"]
     variables = surroundings(DQSHELL_TEST_SUMMARY="summary", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     shown = subprocess.run(words, env=variables, capture_output=True, text=True, check=False).stdout
-    assert "2 failed, 2 passed, 3 skipped, 5 deselected" in shown
+    assert "1 failed, 2 passed, 3 skipped, 5 deselected" in shown
     assert "    2  no IPv6\n" in shown
     noted = (tmp_path / "summary").read_text().splitlines()
     assert noted == ["skipped (2): no IPv6", "NOT RUN (1): lxd is not installed (./dev peers)"]
-    monkeypatch.setitem(second_try.REASONS, "test_it.py::test_race", "a reason")
-    assert second_try.main() == 1
-    monkeypatch.setitem(second_try.REASONS, "test_it.py::test_fault", "a reason")
-    assert second_try.main() == 0
+
+
+@pytest.mark.parametrize(
+    ("failing", "is_ci", "code", "runs"),
+    [
+        ("nothing", True, 0, 2),
+        ("and not timing", True, 1, 1),
+        ("--cache-clear", True, 0, 3),
+        ("--cache-clear", False, 1, 2),
+    ],
+)
+def test_only_the_tests_of_timing_get_a_second_try_and_only_in_ci(tmp_path, failing, is_ci, code, runs):
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/python").write_text(f'#!/bin/sh\necho run\ncase "$*" in *"{failing}"*) exit 1 ;; esac\n')
+    (tmp_path / "bin/python").chmod(0o755)
+    function = re.search(r"(?ms)^run_marked\(\) \{.*?^\}", (ROOT / "dev").read_text())[0]
+    words = ["sh", "-euc", f"venv={tmp_path}; say() {{ :; }}; {function}; run_marked nodes"]
+    variables = surroundings(DQSHELL_TEST_SUMMARY="summary" if is_ci else "")
+    done = subprocess.run(words, cwd=ROOT, env=variables, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout.count("run")) == (code, runs), done
+
+
+def test_the_costliest_tests_are_left_out_but_no_file_and_no_scene_of_the_readme():
+    seconds = {
+        "a.py::cheap": [0.1] * 10,
+        "a.py::also_cheap": [0.2],
+        "a.py::costly": [10.0, 20.0],
+        "b.py::only": [2.0],
+        "tests/test_readme.py::short": [1.0],
+        "tests/test_readme.py::long": [3.0],
+    }
+    assert costs.choose_costly(seconds) == ["a.py::costly"]
 
 
 @pytest.mark.parametrize(

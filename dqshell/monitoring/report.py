@@ -155,6 +155,7 @@ class Report:
         if remarks:
             yield ""
         for label, text in remarks:
+            text = text.replace(" (--", " (health --")  # the options that check more are not those of `report`
             text = _OPTIONS_OF_A_RESTART.sub(" ... (`health` shows the options)", text)
             yield f"- {label}: {_escaped(' '.join(text.split()))}"
 
