@@ -38,7 +38,9 @@ def disk_faults(directory: str, with_space: bool) -> Iterator[str]:
         fault = f"has a full disk: {directory} has {counted(disk.f_favail, 'free inode')}"
     else:
         return
-    yield f"{fault}. It may store no more changes, so take no other node down. {cure}, and then restart the node."
+    # If the cluster needs this node, it has no leader during the restart. LXD and Incus may then give up their start.
+    cure += ", and then restart the node. Afterwards, run this check again to see whether it has come back."
+    yield f"{fault}. It may store no more changes, so take no other node down. {cure}"
 
 
 def emptied_files(directory: str) -> Iterator[str]:

@@ -120,6 +120,16 @@ class Operator:
         advice = line_in(told, "Make room")
         self.type(host, f"sudo rm {BALLAST}")
         self.restart(host, advice)
+        assert "run this check again" in advice, advice
+
+        def is_back() -> bool:
+            if self.app.write(host):
+                return True
+            if "Start it" in (said := self.health(host)):
+                self.start(host, told=line_in(said, "Start it"))
+            return False
+
+        wait_for(is_back, f"the node of {host}", seconds=300)
 
     def put_certificate_back(self, host: Host, told: str) -> None:
         advice = line_in(told, "Put the listed certificate")
