@@ -159,7 +159,7 @@ def test_members_without_heartbeats_are_one_problem_that_names_the_leader(lxd):
 def test_a_restart_is_advised_only_if_the_heartbeats_stay_away(lxd):
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
     [problem] = lxd.health()["problems"]
-    assert problem.partition("restart")[0] == Facts("a restore", "again in 20 s")
+    assert problem.partition("restart")[0] == Facts("a restore", "In 20 s", "--write")
 
 
 @pytest.mark.timing

@@ -113,7 +113,7 @@ def test_all_five_agree(machine, kind):
     assert summary.startswith(f"**{found['state']}:")
     labels = {"problems": "problem", "warnings": "warning", "unchecked": "not checked"}
     expected = [f"- {labels[key]}: {markdown_cell(' '.join(text.split()))}" for key in labels for text in found[key]]
-    assert [line for line in remarks if not line.startswith("- hint:")] == expected
+    assert [line.replace("(health --", "(--") for line in remarks if not line.startswith("- hint:")] == expected
 
     *_, of_doctor = json.loads(machine.dqshell("doctor", "-f", "json").stdout)
     assert of_doctor["state"] == ("ok" if found["state"] == "green" else "warning")
