@@ -23,7 +23,7 @@ from ..output.report import without_keys
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.inspect import inspect
 from ..render.values import markdown_cell, sanitize
-from ..sandbox.node import installed_version
+from ..sandbox.node import WITHOUT_VERSION, NodeError, library_version
 from ..system.deadline import Deadline
 from ..system.shell_command import shell_command
 from ..version import commit
@@ -143,11 +143,13 @@ class Report:
         if made_from := commit():
             build += f" (commit {made_from})"
         yield f"- dqshell {build}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
-        version = installed_version()
-        if version:
-            yield f"- libdqlite on this machine reports version {version}"
-        else:
+        try:
+            version = library_version()
+        except NodeError:
             yield "- no libdqlite on this machine"
+            return
+        verb = "is a release" if version == WITHOUT_VERSION else "reports version"
+        yield f"- libdqlite on this machine {verb} {version}"
 
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"

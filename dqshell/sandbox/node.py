@@ -26,6 +26,9 @@ LIBRARY = "libdqlite.so.0"
 LIBRARY_VARIABLE = "DQSHELL_LIBDQLITE"
 SQLITE = "libsqlite3.so.0"
 
+OLDEST_RELEASE = "1.9.0"  # the first with all functions that `load` declares
+WITHOUT_VERSION = "before 1.8.0"  # these releases have no function that reports it
+
 # These releases crash on a snapshot of several databases (see driver/quirks/releases.py), or cannot be started again.
 # So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory. 1.18.1
 # reports 1.18.0.
@@ -37,6 +40,7 @@ EXIT_USAGE = 2
 EXIT_NO_LIBRARY = 3
 EXIT_PORT_TAKEN = 4
 EXIT_NO_DIRECTORY = 5
+EXIT_OLD_LIBRARY = 6
 
 
 class NodeError(Exception):
@@ -78,37 +82,54 @@ def _load_system_sqlite() -> None:
 
 
 def load() -> ctypes.CDLL:
-    """Load libdqlite for a node, and declare its functions. Otherwise, ctypes would truncate the 64-bit handle."""
+    """Load libdqlite for a node, and declare its functions. Otherwise, ctypes would truncate the 64-bit handle.
+
+    Raises NodeError if the library is missing, or lacks one of them.
+    """
     _load_system_sqlite()
     library = _open_library()
     node, text = ctypes.c_void_p, ctypes.c_char_p
-    library.dqlite_node_create.argtypes = [ctypes.c_ulonglong, text, text, ctypes.POINTER(node)]
-    library.dqlite_node_set_bind_address.argtypes = [node, text]
-    library.dqlite_node_set_connect_func.argtypes = [node, ctypes.c_void_p, ctypes.c_void_p]
-    library.dqlite_node_set_network_latency_ms.argtypes = [node, ctypes.c_uint]
-    library.dqlite_node_set_failure_domain.argtypes = [node, ctypes.c_ulonglong]
-    library.dqlite_node_set_snapshot_params.argtypes = [node, ctypes.c_uint, ctypes.c_uint]
-    library.dqlite_node_start.argtypes = [node]
-    library.dqlite_node_stop.argtypes = [node]
-    library.dqlite_node_destroy.argtypes = [node]
+    arguments: dict[str, list[type]] = {
+        "dqlite_version_number": [],
+        "dqlite_node_create": [ctypes.c_ulonglong, text, text, ctypes.POINTER(node)],
+        "dqlite_node_set_bind_address": [node, text],
+        "dqlite_node_set_connect_func": [node, ctypes.c_void_p, ctypes.c_void_p],
+        "dqlite_node_set_network_latency_ms": [node, ctypes.c_uint],
+        "dqlite_node_set_failure_domain": [node, ctypes.c_ulonglong],
+        "dqlite_node_set_snapshot_params": [node, ctypes.c_uint, ctypes.c_uint],
+        "dqlite_node_start": [node],
+        "dqlite_node_stop": [node],
+        "dqlite_node_destroy": [node],
+        "dqlite_node_errmsg": [node],
+    }
+    for name, types in arguments.items():
+        if not hasattr(library, name):
+            raise NodeError(EXIT_OLD_LIBRARY, f"libdqlite has no {name}: a node needs {OLDEST_RELEASE} or later")
+        getattr(library, name).argtypes = types
     library.dqlite_node_destroy.restype = None
-    library.dqlite_node_errmsg.argtypes = [node]
     library.dqlite_node_errmsg.restype = text
     return library
 
 
 def library_version() -> str:
-    """The version that libdqlite reports, such as "1.18.1" (Debian 12's 1.11.1 reports 1.10.0). Raises NodeError."""
-    number = _open_library().dqlite_version_number()
+    """The version that libdqlite reports, such as "1.18.1" (Debian 12's 1.11.1 reports 1.10.0), or WITHOUT_VERSION.
+
+    Raises NodeError if there is no libdqlite.
+    """
+    library = _open_library()
+    if not hasattr(library, "dqlite_version_number"):
+        return WITHOUT_VERSION
+    number = library.dqlite_version_number()
     return f"{number // 10000}.{number // 100 % 100}.{number % 100}"
 
 
 def installed_version() -> str:
-    """The version that libdqlite on this machine reports; "" if there is none."""
+    """The version that libdqlite on this machine reports; "" if there is none, or if it reports none."""
     try:
-        return library_version()
+        version = library_version()
     except NodeError:
         return ""
+    return "" if version == WITHOUT_VERSION else version
 
 
 def take_port(address: str) -> socket.socket:

@@ -88,6 +88,11 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
                 advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
             )
         return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
+    if code == node_script.EXIT_OLD_LIBRARY:
+        return SandboxError(
+            f"libdqlite is too old: the sandbox needs {node_script.OLDEST_RELEASE} or later",
+            advice=f"Install a newer release, or set {node_script.LIBRARY_VARIABLE} to the path of one.",
+        )
     if code == node_script.EXIT_PORT_TAKEN:
         return PortTaken(int(node.address.rpartition(":")[2]))
     reason = f"it ended with code {code}"

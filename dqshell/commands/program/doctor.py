@@ -22,7 +22,7 @@ from ...monitoring.examination import Examination, gather
 from ...monitoring.scope import Scope
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox
-from ...sandbox.node import NodeError, installed_version, library_version
+from ...sandbox.node import WITHOUT_VERSION, NodeError, library_version
 from ...system import directories
 from ...system.shell_command import shell_command
 from ..framework.call import Call
@@ -111,15 +111,18 @@ def _check_encoding(call: Call) -> Finding:
 
 def _check_library(call: Call) -> Finding:
     try:
-        return Finding(OK, f"reports version {library_version()} (some releases report an older number)")
+        version = library_version()
     except NodeError as error:
         advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
         return Finding(WARNING, str(error), advice)
+    if version == WITHOUT_VERSION:
+        return Finding(OK, f"a release {version}")
+    return Finding(OK, f"reports version {version} (some releases report an older number)")
 
 
 def _check_sandbox(call: Call) -> Finding:
     """Start a sandbox of one node in a temporary directory, and remove it again."""
-    if not installed_version():
+    if _check_library(call).state != OK:
         return Finding(WARNING, "cannot start without libdqlite")
     unaffected = "This does not affect the work with other clusters."
     try:
