@@ -45,6 +45,7 @@ def test_a_row_that_breaks_its_constraint_is_noticed(nodes: Sandbox) -> None:
         check(nodes, DATABASE)
 
 
+@pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
 def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
     first = leader(nodes)
@@ -54,6 +55,7 @@ def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
         check(nodes, DATABASE)
 
 
+@pytest.mark.slow
 @pytest.mark.timing
 @pytest.mark.servers(since="1.18.3")
 def test_a_large_commit_that_lost_its_leader_is_noticed(nodes: Sandbox) -> None:

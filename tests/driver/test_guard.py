@@ -1,7 +1,7 @@
 """What kills servers: first that it does, on a node that is there to be killed; then that it is not sent.
 
 Which servers die of what was found out with libdqlite 1.11.1, 1.18.1, 1.18.2 and later ones; the tests show it for the
-one at hand.
+one at hand. Releases of one kind die in different ways, so only slow tests claim more than that the node is harmed.
 """
 
 from __future__ import annotations
@@ -218,6 +218,14 @@ def kill(victim: Victim, killer: Killer, fatal: str, database: str) -> None:
     victim.revive()
 
 
+def kill_by_name(victim: Victim, name: str) -> None:
+    """Use a database of this name all the same, and see that the node is harmed."""
+    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
+        victim.run(session, ("CREATE TABLE t (n)", WRITE))
+    wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
+    victim.revive()
+
+
 @pytest.mark.sampled(4)
 @pytest.mark.parametrize("killer", KILLERS, ids=lambda killer: killer.fatal)
 def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: Killer, database: str) -> None:
@@ -280,10 +288,7 @@ def test_a_virtual_table_is_restored_from_a_dump(victim: Victim, database: str) 
 
 @pytest.mark.parametrize("name", ["", ":memory:", "file:x?mode=memory"])
 def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: str) -> None:
-    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
-        victim.run(session, ("CREATE TABLE t (n)", WRITE))
-    wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
-    victim.revive()
+    kill_by_name(victim, name)
     with pytest.raises(EndangersServer, match="choose a plain name"):
         Session(victim.cluster.addresses, name)
     victim.assert_well()
@@ -292,12 +297,7 @@ def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: 
 @pytest.mark.parametrize("name", ["a-wal", "a-journal"])
 def test_names_of_databases_that_mean_the_log_of_another_are_refused(victim: Victim, name: str) -> None:
     if victim.kind == MIDDLE:
-        with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
-            errors = victim.run(session, ("CREATE TABLE t (n)",))
-        assert isinstance(errors[0], NodeUnreachable)
-        assert "when the database" in errors[0].message
-        assert victim.pid is None
-        victim.revive()
+        kill_by_name(victim, name)
     with pytest.raises(EndangersServer, match="choose another name"):
         Session(victim.cluster.addresses, name)
     victim.assert_well()
@@ -311,11 +311,20 @@ def test_names_of_databases_have_a_length_that_servers_survive(victim: Victim) -
         with pytest.raises(EndangersServer, match="choose a shorter one"):
             check_database(name)
     if victim.kind == MIDDLE:
-        with Session(victim.cluster.addresses, "x" * 600, limits=Limits(step=1.0, wait=0.5), unsafe=True) as session:
-            victim.run(session, ("SELECT 1",))
-        assert victim.pid is None
-        victim.revive()
+        kill_by_name(victim, "x" * 600)
     victim.assert_well()
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.17")
+@pytest.mark.servers(before="1.18.2")
+@pytest.mark.parametrize("name", ["a-wal", "a-journal", pytest.param("x" * 600, id="too long")])
+def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim: Victim, name: str) -> None:
+    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
+        errors = victim.run(session, ("CREATE TABLE t (n)",))
+    assert isinstance(errors[0], NodeUnreachable)
+    assert "when the database" in errors[0].message
+    assert victim.pid is None
 
 
 def test_more_parameters_than_fit_into_a_byte_do_not_become_null(victim: Victim, database: str) -> None:
