@@ -21,6 +21,8 @@ APPLICATIONS = {
     "Debian 12": "1.11.1",
     "Debian 13": "1.18.1",
     "Debian testing": "1.18.7",
+    "Ubuntu 22.04": "1.9.1",
+    "Ubuntu 24.04": "1.16.0",
     "MicroK8s 1.28": "1.15.1",
     "MicroK8s 1.29 to 1.33, Canonical Kubernetes 1.32 and 1.33": "1.17.1",
     "MicroK8s and Canonical Kubernetes 1.34 and 1.35, k8sd": "1.18.2",
