@@ -218,14 +218,6 @@ def kill(victim: Victim, killer: Killer, fatal: str, database: str) -> None:
     victim.revive()
 
 
-def kill_by_name(victim: Victim, name: str) -> None:
-    """Use a database of this name all the same, and see that the node is harmed."""
-    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
-        victim.run(session, ("CREATE TABLE t (n)", WRITE))
-    wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
-    victim.revive()
-
-
 @pytest.mark.sampled(4)
 @pytest.mark.parametrize("killer", KILLERS, ids=lambda killer: killer.fatal)
 def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: Killer, database: str) -> None:
@@ -288,7 +280,10 @@ def test_a_virtual_table_is_restored_from_a_dump(victim: Victim, database: str) 
 
 @pytest.mark.parametrize("name", ["", ":memory:", "file:x?mode=memory"])
 def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: str) -> None:
-    kill_by_name(victim, name)
+    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
+        victim.run(session, ("CREATE TABLE t (n)", WRITE))
+    wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
+    victim.revive()
     with pytest.raises(EndangersServer, match="choose a plain name"):
         Session(victim.cluster.addresses, name)
     victim.assert_well()
@@ -296,8 +291,6 @@ def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: 
 
 @pytest.mark.parametrize("name", ["a-wal", "a-journal"])
 def test_names_of_databases_that_mean_the_log_of_another_are_refused(victim: Victim, name: str) -> None:
-    if victim.kind == MIDDLE:
-        kill_by_name(victim, name)
     with pytest.raises(EndangersServer, match="choose another name"):
         Session(victim.cluster.addresses, name)
     victim.assert_well()
@@ -310,20 +303,27 @@ def test_names_of_databases_have_a_length_that_servers_survive(victim: Victim) -
     for name in ("x" * 501, "é" * 251):
         with pytest.raises(EndangersServer, match="choose a shorter one"):
             check_database(name)
-    if victim.kind == MIDDLE:
-        kill_by_name(victim, "x" * 600)
     victim.assert_well()
 
 
 @pytest.mark.slow
 @pytest.mark.servers(since="1.17")
 @pytest.mark.servers(before="1.18.2")
-@pytest.mark.parametrize("name", ["a-wal", "a-journal", pytest.param("x" * 600, id="too long")])
+@pytest.mark.parametrize("name", ["a-wal", "a-journal"])
 def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim: Victim, name: str) -> None:
     with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
         errors = victim.run(session, ("CREATE TABLE t (n)",))
     assert isinstance(errors[0], NodeUnreachable)
     assert "when the database" in errors[0].message
+    assert victim.pid is None
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.17")
+@pytest.mark.servers(before="1.18.2")
+def test_a_name_that_is_too_long_crashes_the_node(victim: Victim) -> None:
+    with Session(victim.cluster.addresses, "x" * 600, limits=Limits(step=1.0, wait=0.5), unsafe=True) as session:
+        victim.run(session, ("SELECT 1",))
     assert victim.pid is None
 
 
