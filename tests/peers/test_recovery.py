@@ -214,17 +214,19 @@ def test_a_stand_by_of_lxd_goes_on(tmp_path: Path, free_port: int) -> None:
         for number in (2, 3, 4):
             members.join(number, first)
         first.lxc("profile", "create", "kept")
-        left = members.running[4]
+        everyone = dict(members.running)
         newest = last_entry(first)
-        assert eventually(lambda: last_entry(left) >= newest), "a stand-by gets it a little later"
+        assert eventually(lambda: min(map(last_entry, everyone.values())) >= newest), "the others get it a little later"
         members.kill_all()
-        directory = str(left.home / "database" / "global")
-        assert ", stand-by; stopped" in within("inspect", directory).stdout
+        # On a busy machine, LXD may have given the vote to the last member instead of an earlier one.
+        directories = {number: str(member.home / "database" / "global") for number, member in everyone.items()}
+        [stand_by] = [one for one in everyone if ", stand-by; stopped" in within("inspect", directories[one]).stdout]
+        left, directory = everyone[stand_by], directories[stand_by]
         done = within("recover", directory, "--keep", left.address, "--yes")
         assert done.code == 0, done
 
         members.running.clear()
-        left = members.start(4)
+        left = members.start(stand_by)
         lxc(left, "profile", "show", "kept")
         for command in re.findall(r": lxc (cluster remove .*)", done.stdout):
             lxc(left, *command.split())
