@@ -157,7 +157,7 @@ class _Archive:
             advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else None
             raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
         except (tarfile.TarError, EOFError, zlib.error, LZMAError) as error:
-            if "could not be opened" in str(error):  # it lists each kind of compression that was tried
+            if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
                     f"cannot unpack {path}: it is {'not a tar file' if os.path.getsize(path) else 'empty'}",
                     advice="Name a node's data directory, an archive, or a tar file that contains one.",

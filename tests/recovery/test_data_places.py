@@ -134,3 +134,10 @@ def test_who_may_not_read_is_told_to_use_sudo(name: str) -> None:
         with as_another_user(), pytest.raises(Error, match="permission denied") as caught:
             shown(Path(directory, name))
     assert "sudo" in caught.value.advice
+
+
+@pytest.mark.parametrize(("content", "cause"), [(b"", "it is empty"), (b"some text\n", "it is not a tar file")])
+def test_a_file_that_is_no_tar_file_is_called_so(tmp_path, content, cause):
+    (tmp_path / "file").write_bytes(content)
+    with pytest.raises(Error, match=cause), find_data([str(tmp_path / "file")]):
+        pass
