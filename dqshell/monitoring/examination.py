@@ -85,7 +85,8 @@ class Examination:
         self.health = Health(view, context.target.listed, max_latency, leaderless, write_problem, proof)
         self.health.add(findings.problems, findings.warnings, self.members.names)
         self.failed_checks = len(findings.unchecked)
-        self.unchecked = [*findings.unchecked, *_tests_not_made(view, gathered.scope, proof)]
+        self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
+        self.unchecked = [*findings.unchecked, *self.tests_not_made]
 
     def remarks(self) -> Iterator[tuple[str, str]]:
         """All that follows the summary, each with its label."""

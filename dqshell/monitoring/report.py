@@ -157,7 +157,8 @@ class Report:
         if remarks:
             yield ""
         for label, text in remarks:
-            text = text.replace(" (--", " (health --")  # the options that check more are not those of `report`
+            if text in self._examination.tests_not_made:  # their options are those of `health`, not of `report`
+                text = text.replace(" (--", " (health --")
             text = _OPTIONS_OF_A_RESTART.sub(" ... (`health` shows the options)", text)
             yield f"- {label}: {_escaped(' '.join(text.split()))}"
 
