@@ -60,10 +60,11 @@ def from_mysql(shell: Shell, sql: str) -> str:
     if whole or not command:
         return whole
     name = unquoted(words[-1])
-    if command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []:
+    fits_a_line = "\n" not in name  # otherwise the rest of the name would be run as the next line
+    if fits_a_line and command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []:
         return f"\\d {identifier(name)}"  # it fails for a missing table, as MySQL does
     if command == "\\d":
-        if shell.console.is_for_a_person:
+        if fits_a_line and shell.console.is_for_a_person:
             return f"\\d {identifier(name)}"
         return columns_query(name)
     if not name:
