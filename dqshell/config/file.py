@@ -29,6 +29,7 @@ _MARK = (
     r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{3,5}|"(?:[^"\\\n]|\\.)*"|'''
     r"""'''(?s:.*?)'{3,5}|'[^'\n]*'|#[^\n]*|[\[\]{}\n]"""
 )
+_COMMAND = r"(?m)^\s*[.\\]"  # a line that may be a dot-command, or one of psql's
 _SECTIONS = ("clusters", "shell", "queries")
 
 
@@ -66,11 +67,10 @@ class ConfigFile:
         return [f"{self.path}, line {line}: {text}" for line, text in sorted(numbered)]
 
     def drop_commands(self) -> bool:
-        """Forget what can run programs, as a query can with a dot-command. Returns whether there was any."""
+        """Forget `startup`, `pager`, and the queries with dot-commands. Returns whether there were any."""
         tables = [self.shell, *self.clusters.values()]
         dropped = [table.pop(key) for table in tables for key in ("startup", "pager") if table.get(key)]
-        dropped += self.queries
-        self.queries = {}
+        dropped += [self.queries.pop(name) for name, text in list(self.queries.items()) if re.search(_COMMAND, text)]
         return bool(dropped)
 
     @cached_property

@@ -349,7 +349,7 @@ def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
 
 
 def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
-    """Forget `startup`, `pager` and the queries, which can run any program, if another user can change the file.
+    """Forget the settings and queries that can run any program, if another user can change the file.
 
     Returns a notice if there were any.
     """
@@ -363,7 +363,8 @@ def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> lis
         reason = why_others_can_change(file.path)
         remedy = f"let only root change the file and its folders, or {remedy}"
     if reason and file.drop_commands():
-        return [f"startup, pager and queries in {file.path} are ignored, because {reason}. To use them, {remedy}."]
+        ignored = f"startup, pager, and queries with dot-commands in {file.path} are ignored"
+        return [f"{ignored}, because {reason}. To use them, {remedy}."]
     return []
 
 

@@ -174,6 +174,22 @@ def test_no_commands_are_taken_from_a_file_that_another_user_can_change(root, pa
     assert settings.Preferences({"DQSHELL_CONFIG": f"{root}{SYSTEM}"})["pager"] == "more"
 
 
+@pytest.mark.parametrize(
+    ("query", "is_kept"),
+    [
+        ("SELECT t.a, .5 FROM t WHERE b LIKE '\\%' ESCAPE '\\'", True),
+        ("SHOW TABLES;\nDELETE FROM t;", True),
+        ("SELECT 1;\n\t.shell id", False),
+        ("\\! id", False),
+    ],
+)
+def test_plain_queries_are_taken_from_another_machines_file(root, query, is_kept):
+    write(root, f"disk{settings.SYSTEM_FILE}", f"[queries]\nq = {json.dumps(query)}\n")
+    preferences = settings.Preferences({"DQSHELL_ROOT": f"{root}/disk"})
+    assert preferences.queries == ({"q": query} if is_kept else {})
+    assert preferences.notices == ([] if is_kept else [Facts("ignored", "not this machine's file")])
+
+
 def test_no_commands_are_taken_from_a_file_that_an_acl_lets_another_user_write(root):
     write(root, SYSTEM, COMMANDS)
     owner, user, group, mask, others = (1, 6, -1), (2, 6, 54321), (4, 4, -1), (16, 6, -1), (32, 4, -1)  # tag, mode, id
