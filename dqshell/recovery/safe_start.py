@@ -9,11 +9,15 @@ from collections.abc import Callable, Sequence
 
 from ..cluster.status.node import Node, View
 from ..data_directory.description import NOTHING
+from ..data_directory.directory import read_directory
 from ..driver import VOTER
 from ..driver.routing.absent import run_health_on
 from ..driver.routing.cluster_identity import keys
-from ..wording import listed
+from ..system.shell_command import shell_command
+from ..wording import listed, plural
 from .inspect import Inspection
+from .packed import is_packed
+from .recover_directory import copies_before
 from .two_clusters import is_only_voter
 
 Ask = Callable[[Sequence[str]], Sequence[Node]]
@@ -27,7 +31,7 @@ def doubt_about_start(inspection: Inspection, view: View, ask: Ask) -> str:
     if view.leader_is_confirmed:
         return _about_other_voters(inspection, view)
     if is_only_voter(inspection):
-        return _about_an_old_majority(inspection, view)
+        return _about_an_old_majority(inspection, view) or _about_former_members(inspection, view, ask)
     return _about_a_leader_without_it(inspection, view, ask)
 
 
@@ -65,6 +69,24 @@ def _about_an_old_majority(inspection: Inspection, view: View) -> str:
         f"and is the only voter by its files. But {listed(running)} may elect a leader of their own, so there may be "
         "two clusters. Keep this node stopped, because that leader would crash it or overwrite its data. When they "
         "have a leader, or are stopped, run this check here again."
+    )
+
+
+def _about_former_members(inspection: Inspection, view: View, ask: Ask) -> str:
+    """After a recovery, the servers may name only this node. The data that was kept beside it names the others."""
+    own, kept = inspection.member, copies_before(inspection.place.path)
+    if own is None or not kept or is_packed(kept[0]):
+        return ""
+    known = {*(member.address for member in inspection.directory.members), *(node.address for node in view.nodes)}
+    unasked = [member.address for member in read_directory(kept[0]).members if member.address not in known]
+    running = [node.address for node in (ask(unasked) if unasked else ()) if keys([own]) <= keys(node.members)]
+    if not running:
+        return ""
+    health = shell_command("dqshell", "health", "-s", ",".join(running), "--directory", inspection.place.shown)
+    return (
+        f"and is the only voter by its files. But its former {plural(len(running), 'member', 'members')} "
+        f"{listed(running)} {plural(len(running), 'is', 'are')} running with the old data, so there may be two "
+        f"clusters. Keep this node stopped, and run `{health}` here."
     )
 
 

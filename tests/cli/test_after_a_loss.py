@@ -138,6 +138,19 @@ def test_of_two_clusters_the_old_one_is_kept(split: Sandbox) -> None:
     assert run(split, "health", "-q").stdout == Facts("green: 3 voters")
 
 
+def test_two_clusters_are_recognised_if_only_the_recovered_node_is_named(split: Sandbox, tmp_path: Path) -> None:
+    own, home = split.nodes[2], str(tmp_path / "new home")
+    said = within("-s", own.address, "health", "--directory", own.home, HOME=home).stdout
+    assert ("two clusters" in said, "Start it" in said) == (True, False), said
+    [command] = re.findall("`dqshell (health .*?)`", said)
+    assert within(*shlex.split(command), HOME=home).stdout == Facts("there are two clusters", "to keep the cluster of")
+
+    split.kill(1)
+    split.kill(2)
+    home = str(tmp_path / "another home")
+    assert within("-s", own.address, "health", "--directory", own.home, HOME=home).stdout == Facts("Start it")
+
+
 def test_two_clusters_are_recognised_while_the_recovered_node_runs(split: Sandbox) -> None:
     first, _, own = split.addresses
     # A leader sends nothing to a spare, so the node survives. As a voter, it does so only by chance.
