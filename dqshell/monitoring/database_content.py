@@ -99,7 +99,8 @@ def _why_not_open(database: str, context: Context, view: View, scope: Scope, fou
     if known.has(database, members):
         return ""
     if scope.database or database in known.vouched:
-        name = look_up(database, view.leader.address, members, network, known, _WarningsAsFindings(found))
+        listener = _WarningsAsFindings(found) if scope.shows_warnings else context.console
+        name = look_up(database, view.leader.address, members, network, known, listener)
         return "" if name == database else f"there is no database {database!r}"
     command = shell_command("dqshell", "health", "--", database)
     if not _can_remember_names():

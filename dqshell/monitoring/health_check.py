@@ -34,7 +34,7 @@ class Request:
     prove               move the leadership to each voter
     max_latency         the milliseconds that a voter may take to answer
     directory           the data of this machine's node; without it, that of the selected application
-    finds_local_causes  read that directory if the node does not answer
+    is_probe            only the verdict is shown, so that directory is not searched for the causes of a failure
     application_database    the database with an application's tables; see Scope
     write_to            the database for a test write
     """
@@ -42,7 +42,7 @@ class Request:
     prove: bool = False
     max_latency: float | None = None
     directory: str | None = None
-    finds_local_causes: bool = True
+    is_probe: bool = False
     application_database: str | None = None
     write_to: str | None = None
 
@@ -72,7 +72,13 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     console = context.console
     with reusing_connections(target) as reusing:
         view, leaderless = _look_for_a_leader(console, reusing)
-        scope = Scope(request.application_database, request.write_to, request.directory, request.finds_local_causes)
+        scope = Scope(
+            request.application_database,
+            request.write_to,
+            request.directory,
+            reads_stopped_node=not request.is_probe,
+            shows_warnings=not request.is_probe,
+        )
         gathered = gather(context, view, scope, reusing.network)
 
     write_time: float | None = None

@@ -14,6 +14,7 @@ class Scope:
     directory           the data of this machine's node; without it, that of the application
     reads_stopped_node  read all of that data if the node does not answer. This adds causes, and changes no verdict
     timeout             the seconds for each step with the leader; without it, --timeout
+    shows_warnings      whether the caller shows them. If not, one about harm by the examination itself goes to stderr
     """
 
     database: str | None = None
@@ -21,3 +22,4 @@ class Scope:
     directory: str | None = None
     reads_stopped_node: bool = False
     timeout: float | None = None
+    shows_warnings: bool = True

@@ -122,6 +122,16 @@ def test_all_five_agree(machine, kind):
     assert line_of_the_watch(machine) == of_doctor["found"]
 
 
+@pytest.mark.servers(since="1.17.0")
+@pytest.mark.servers(before="1.18.2")
+@pytest.mark.parametrize("options", [["-q"], ["-f", "prometheus"]])
+def test_a_probe_warns_if_a_wrong_name_may_have_harmed_the_leader(machine, options):
+    machine.words, machine.variables["DQSHELL_SERVERS"] = [], ",".join(machine.cluster.addresses)
+    assert machine.dqshell("health", *options).stderr.count("restart that node") == 1
+    machine.sql("CREATE TABLE books (title)")
+    assert machine.dqshell("health", *options).stderr == ""
+
+
 def test_a_restore_may_block_writes_and_the_advised_command_tells(machine):
     machine.sql("CREATE TABLE books (title)", RESTORE)
     machine.variables.update(DQSHELL_READONLY="true", DQSHELL_BUSY_TIMEOUT="0.1")

@@ -185,7 +185,7 @@ def health(
         raise ConfigurationError("--cluster-label is only for -f prometheus")
     request = health_check.Request(prove=prove, max_latency=max_latency, directory=directory)
     # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
-    request.finds_local_causes = format != _PROMETHEUS and not quiet
+    request.is_probe = format == _PROMETHEUS or quiet
     if write:
         request.write_to = database or call.database
         if not request.write_to:
