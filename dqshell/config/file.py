@@ -29,7 +29,7 @@ _MARK = (
     r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{3,5}|"(?:[^"\\\n]|\\.)*"|'''
     r"""'''(?s:.*?)'{3,5}|'[^'\n]*'|#[^\n]*|[\[\]{}\n]"""
 )
-_COMMAND = r"(?m)^\s*[.\\]"  # a line that may be a dot-command, or one of psql's
+_COMMAND = r"(?m)^\s*(?:\.(?![0-9])|\\)"  # a line that may be a dot-command, or one of psql's
 _SECTIONS = ("clusters", "shell", "queries")
 
 

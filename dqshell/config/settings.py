@@ -386,11 +386,13 @@ class Preferences(ChosenSettings):
         self._configuration = configuration = load(variables)
         self.queries: dict[str, str] = {}  # SQL by name
         self.clusters: list[str] = []
+        self.about_ignored: list[str] = []  # the notices about commands that another user can change
         if configuration is not None:
             self.clusters = configuration.clusters
             for file in configuration.files:
-                self.notices += drop_foreign_commands(file, variables)
-                self.notices += file.messages()[:1]
+                ignored = drop_foreign_commands(file, variables)
+                self.about_ignored += ignored
+                self.notices += ignored + file.messages()[:1]
                 self.queries = file.queries | self.queries
                 self.add(file.shell, partial(file.where, "shell"))
         if "PAGER" in variables:

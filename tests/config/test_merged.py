@@ -14,9 +14,11 @@ from unittest.mock import patch
 import pytest
 
 from dqshell.commands.framework.call import Call
+from dqshell.commands.prompt import queries
 from dqshell.config import settings
 from dqshell.config.merged import Configuration
 from dqshell.driver import connect
+from dqshell.errors import InterfaceError
 from dqshell.system import interrupts
 from tests.cli.program import within
 from tests.config.machines import closed, cluster_yaml, public, write
@@ -178,6 +180,7 @@ def test_no_commands_are_taken_from_a_file_that_another_user_can_change(root, pa
     ("query", "is_kept"),
     [
         ("SELECT t.a, .5 FROM t WHERE b LIKE '\\%' ESCAPE '\\'", True),
+        ("SELECT 2 *\n  .5", True),
         ("SHOW TABLES;\nDELETE FROM t;", True),
         ("SELECT 1;\n\t.shell id", False),
         ("\\! id", False),
@@ -188,6 +191,10 @@ def test_plain_queries_are_taken_from_another_machines_file(root, query, is_kept
     preferences = settings.Preferences({"DQSHELL_ROOT": f"{root}/disk"})
     assert preferences.queries == ({"q": query} if is_kept else {})
     assert preferences.notices == ([] if is_kept else [Facts("ignored", "not this machine's file")])
+    if not is_kept:
+        with pytest.raises(InterfaceError) as raised:
+            queries.find("q", preferences)
+        assert [raised.value.advice] == preferences.notices
 
 
 def test_no_commands_are_taken_from_a_file_that_an_acl_lets_another_user_write(root):

@@ -69,7 +69,8 @@ def find(name: str, preferences: Preferences) -> str:
     if name in preferences.queries:
         return preferences.queries[name]
     known = ", ".join(names(preferences)) or "none yet: .save NAME saves the last statement"
-    raise InterfaceError(f"there is no query {name!r}; there are: {known}")
+    advice = " ".join(preferences.about_ignored) or None
+    raise InterfaceError(f"there is no query {name!r}; there are: {known}", advice=advice)
 
 
 def save(name: str, sql: str) -> Path:
