@@ -255,7 +255,9 @@ def test_a_full_disk_is_an_error(servers: str, database: str, tmp_path: Path) ->
         check=False,
         timeout=LIMIT,
     )
-    assert (full.returncode, full.stderr) == (1, f"error: cannot write {path}: file too large\n".encode())
+    # On a busy machine, the rows that wait for their turn meet the same limit first.
+    said = [line for line in full.stderr.decode().splitlines() if "the result is read slowly" not in line]
+    assert (full.returncode, said) == (1, [f"error: cannot write {path}: file too large"])
     assert list(tmp_path.iterdir()) == []
     done = within("-s", servers, "export", database, "t", "-o", "/nowhere/at/all")
     assert (done.code, done.first) == (1, "error: cannot write /nowhere/at/all.partial: no such file or directory")
