@@ -110,3 +110,17 @@ def test_the_log_gets_the_class_and_the_code_but_never_the_message():
 
 def test_advice_has_a_plain_command_until_it_is_read_from_an_error():
     assert LateAdvice(lambda command: command("dqshell", "health", "--", "db")) == "dqshell health db"
+
+
+def test_a_caution_stays_in_front_of_all_later_advice():
+    error = Error("why").amended(advice="careful", caution="careful")
+    assert error.amended(advice="resume").advice == "careful\n  resume"
+    assert error.amended(advice="careful, then resume").advice == "careful, then resume"
+    assert error.amended(advice="other", caution="").advice == "other"
+    converted = error.converted(errors.TransactionLost, "run it again")
+    assert (converted.advice, converted.amended(advice="").advice) == ("careful\n  run it again", "careful")
+
+
+def test_without_a_caution_or_new_advice_the_advice_is_left_as_it_is():
+    assert Error("why").amended(advice=None).advice is None
+    assert Error("why", advice="own").amended(caution="careful").amended(detail="more").advice == "own"

@@ -15,7 +15,7 @@ from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS
-from dqshell.driver.quirks.write_lock import when_unlocked
+from dqshell.driver.quirks.write_lock import when_unlocked, write_when_unlocked
 from dqshell.driver.routing.cluster_cache import Databases
 from tests.cluster.views import voters
 from tests.driver.simulated import (
@@ -256,6 +256,17 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     assert problem == Facts(f"restart {N1}" if kind is V1_18_2 else "transfer the leadership")
 
 
+@pytest.mark.parametrize(("dead", "is_fragile"), [([], False), ([3], True), ([2, 3], False)])
+def test_a_lock_is_blamed_on_its_client_only_if_no_single_follower_can_hold_the_commit_up(sim, dead, is_fragile):
+    sim.kind = NEWEST
+    cluster = voters(3)
+    for number in dead:
+        cluster.kill(number)
+    sim.sqlite.execute("BEGIN IMMEDIATE")
+    problem = problem_of(sim, view=cluster.view)
+    assert (problem == Facts("First run", N2), "once the cluster tolerates" in problem) == (is_fragile, is_fragile)
+
+
 @pytest.mark.parametrize(("database", "readonly"), [("missing", False), ("db", True)])
 @pytest.mark.parametrize("kind", [OLDEST, V1_18_1], ids=str)
 def test_no_test_write_goes_to_a_missing_database_or_from_a_read_only_session(sim, kind, database, readonly):
@@ -339,6 +350,14 @@ def test_no_connection_is_opened_for_the_lock_while_a_result_is_being_discarded(
     known.add("db", view.leader.members)
     interrupt(sim, sim.session(), "SELECT a FROM t", 2)
     assert database_to_lock(view, sim.network, Policy(databases=known)) == ""
+
+
+def test_a_single_write_waits_for_the_lock(sim):
+    with sim.network.connect(N1) as connection:
+        connection.open("db")
+        sim.fail("INSERT", BUSY, BUSY)
+        write_when_unlocked(connection, lambda: connection.exec("INSERT INTO t VALUES (1)"), seconds=1)
+    assert sim.rows == [1]
 
 
 def test_a_lock_is_not_waited_for_on_a_connection_that_was_closed(sim):

@@ -343,6 +343,13 @@ def test_a_member_that_is_cut_off_answers_but_is_not_online():
     assert down.absence != cut_off.absence
 
 
+def test_a_member_that_cannot_be_asked_is_not_told_to_start():
+    [_, down] = members_of("V V-")
+    unusable = down.changed(unusable=True)
+    assert (unusable.absence, unusable.how_to_get_back) == (Facts("cannot be asked"), Facts("certificates"))
+    assert (down.absence, down.how_to_get_back) == (Facts("does not answer"), Facts("start it"))
+
+
 def test_no_voter_is_added_while_another_one_is_cut_off():
     members = members_of("V* V V- S")
     members[2].cut_off = True

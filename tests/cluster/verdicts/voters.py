@@ -45,6 +45,7 @@ class Voters:
     instead   who leads after the next transfers to each of these nodes; 0 for nobody
     delays    the milliseconds that these nodes take to hand over; None if they never say that they have
     slow      nodes that answer only if they are awaited
+    dying     nodes that stop answering at the first transfer
     asked     the nodes that were to get the leadership, in turn
     """
 
@@ -60,6 +61,7 @@ class Voters:
         self.marks: dict[int, RestartMark] = {}
         self.drained: set[int] = set()
         self.slow: set[int] = set()
+        self.dying: set[int] = set()
         self.asked: list[int] = []
         self.policy = Policy()
         self.target = Target([address(1)], sim.network)
@@ -76,7 +78,7 @@ class Voters:
             node.latency = self.latencies.get(number, 1.0)
             node.restart_mark = self.marks.get(number)
             node.weight = DRAINED_WEIGHT if number in self.drained else 0
-            if number in self.slow and node.address not in awaited:
+            if (number in self.slow and node.address not in awaited) or (number in self.dying and self.asked):
                 cluster.kill(number)
         return cluster.view
 

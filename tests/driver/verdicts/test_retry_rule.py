@@ -95,6 +95,7 @@ def test_the_user_is_not_told_to_repeat_such_a_transaction(sim):
     with pytest.raises(TransactionLost) as raised:
         session.run(LONG)
     assert raised.value.advice == Facts("check it", "wide")
+    assert raised.value.amended(advice="Resume it.").advice == Facts("check it", "wide", "Resume it.")
 
 
 def transact(sim, *script, **options):
@@ -240,6 +241,40 @@ def test_a_slow_run_is_no_evidence(sim):
     session = sim.session(UNJUDGED)
     sim.fail(UNJUDGED, held_up(2), BLOCKED)
     session.run(UNJUDGED).fetchall()
+    with pytest.raises(ReadCutOff):
+        session.run(UNJUDGED)
+
+
+@pytest.mark.parametrize(("seconds", "reads_all", "goes_on"), [(0, True, True), (2, True, False), (0, False, False)])
+def test_a_long_result_is_evidence_only_if_all_of_it_has_arrived_quickly(sim, seconds, reads_all, goes_on):
+    sql = UNJUDGED.replace("< 9", "< 5000").replace("count(*)", "n")
+    session = sim.session()
+    sim.fail(sql, held_up(seconds, pages=1), BLOCKED)
+    result = session.run(sql)
+    if reads_all:
+        result.fetchall()
+    else:
+        result.close()
+    with suppress(ReadCutOff):
+        session.run(sql)
+    assert (N2 in nodes_that_got(sim, sql)) == goes_on
+
+
+def test_long_results_do_not_count_as_changed_rows(sim):
+    session = sim.session(UNJUDGED)
+    for _ in range(201):
+        session.run("SELECT n FROM wide LIMIT 300").fetchall()
+    sim.fail(UNJUDGED, BLOCKED)
+    assert session.run(UNJUDGED).fetchall() == [(9,)]
+
+
+def test_a_query_that_was_sent_in_advance_is_timed_from_then(sim):
+    session = sim.session()
+    session.run(LOOKUP, behind=[Statement(UNJUDGED)]).fetchall()
+    sim.clock.sleep(2)
+    session.run(UNJUDGED).fetchall()
+    assert sim.count(UNJUDGED) == 1
+    sim.fail(UNJUDGED, BLOCKED)
     with pytest.raises(ReadCutOff):
         session.run(UNJUDGED)
 

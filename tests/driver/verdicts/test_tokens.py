@@ -546,6 +546,16 @@ def test_a_first_node_with_only_new_members_is_not_asked_about_a_doubt_unless_it
     assert (caught.value.message, sim.requests) == (Facts(N1, "ANOTHER cluster", "-s"), [])
 
 
+def test_a_doubt_is_settled_through_named_nodes_if_the_recorded_ones_do_not_answer(sim, doubt):
+    doubt.addresses, doubt.members = [N2], [(one.id, one.address) for one in members(N2, N3)]
+    sim.down = {N1, N2, N3}
+    with pytest.raises(errors.NoLeader):
+        settle_later(doubt, [], Limits(), sim.network, sim.told)
+
+    sim.members, sim.leader = members(N3, N4, N5), N4
+    assert settle_later(doubt, [N4], Limits(), sim.network, sim.told, are_named=True) is Fate.APPLIED
+
+
 def test_a_session_removes_its_row_and_old_ones_at_its_end_and_commits_nothing_else(sim, once):
     session = once()
     for name, days in ("aa", 29.9), ("bb", 30.1):
