@@ -195,3 +195,40 @@ def test_without_a_transaction_whatever_is_no_read_may_commit() -> None:
         assert not transaction.would_commit(Statement(sql))
     for sql in ("PRAGMA foreign_keys = ON", "PRAGMA main.cache_size(5)", "CREATE TEMP TABLE x (a)", "ATTACH '' AS x"):
         assert not transaction.would_commit(Statement(sql)), "it is gone with the connection"
+
+
+DEFER = "PRAGMA defer_foreign_keys = 1"
+
+
+def after(*script: str) -> Transaction:
+    transaction = Transaction()
+    for statement in map(Statement, script):
+        transaction.sent(statement)
+        transaction.succeeded(statement)
+    return transaction
+
+
+@pytest.mark.parametrize(
+    ("script", "replacement"),
+    [
+        ([], []),
+        ([DEFER], []),
+        (["BEGIN", "SAVEPOINT a"], ["BEGIN", 'SAVEPOINT "a"']),
+        (["BEGIN", DEFER, "PRAGMA cache_size = 9"], ["BEGIN", DEFER]),
+        (["BEGIN", DEFER, "SELECT * FROM t", "COMMIT", "BEGIN"], ["BEGIN"]),
+        (["BEGIN IMMEDIATE"], []),
+        (["BEGIN", "SELECT * FROM t", DEFER], []),
+        (["BEGIN", "PRAGMA user_version"], []),
+        (["BEGIN", "CREATE TEMP TABLE copy AS SELECT * FROM t"], []),
+    ],
+)
+def test_only_a_transaction_that_has_seen_nothing_can_be_begun_again(script: list[str], replacement: list[str]) -> None:
+    assert after(*script).replacement == replacement
+
+
+def test_a_transaction_can_be_begun_again_while_it_is_without_its_snapshot() -> None:
+    transaction = after("BEGIN", "SELECT * FROM t")
+    transaction.gave_up_snapshot()
+    assert transaction.replacement == ["BEGIN"]
+    transaction.took_snapshot()
+    assert transaction.replacement == []

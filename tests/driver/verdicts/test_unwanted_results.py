@@ -12,8 +12,9 @@ from dqshell.driver import Limits
 from dqshell.driver.node.cut_results import is_discarding
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.link import Link
+from dqshell.driver.sessions import background
 from dqshell.driver.sessions.background import finish_all
-from dqshell.errors import Cancelled, Interrupted
+from dqshell.errors import Cancelled, DatabaseError, Interrupted
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from tests.driver.simulated import DROPPED, END, N1, N2, NEWEST, OLDEST, V1_18_2, held_up
@@ -298,6 +299,38 @@ def test_the_prompt_names_the_danger_and_the_cure(sim, threads, kind, voters, pa
     threads.run_for(1)
     [notice] = sim.told.notices
     assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), needs_restart, not needs_restart)
+
+
+@pytest.mark.parametrize("checker", ["nobody", "listener", "connection"])
+def test_the_prompt_tells_a_check_that_goes_on_from_the_users_query(sim, session, threads, checker):
+    sim.told.works_on, sim.told.is_checking = True, checker == "listener"
+    session.run(SELECT).fetchall()
+    session._state.link.connection.is_checking = checker == "connection"
+    interrupt(sim, session, MANY_ROWS, 1, END, pages=1)
+    threads.run_for(1)
+    assert sim.told.notices == [Facts("cannot cancel" if checker == "nobody" else "was not sent")]
+
+
+@pytest.mark.parametrize(("is_awaited", "is_stuck"), [(True, True), (True, False), (False, True)])
+def test_a_connection_remembers_whether_its_last_request_was_acknowledged(sim, monkeypatch, is_awaited, is_stuck):
+    connection = sim.network.connect(N1)
+    connection.open("db")
+    monkeypatch.setattr(connection, "_lacks_acknowledgement", lambda: is_stuck)
+    if is_awaited:
+        sim.fail(INSERT, DROPPED)
+    with connection, suppress(DatabaseError):
+        connection.exec(INSERT)
+    assert bool(connection.was_unacknowledged) == (is_awaited and is_stuck)
+
+
+def test_only_a_session_with_the_write_lock_blocks_writers(sim, session, monkeypatch):
+    idle = sim.session(SELECT)
+    monkeypatch.setattr(background, "_all", [session.keeper, idle.keeper])
+    found = []
+    for sql in "BEGIN", SELECT, INSERT, "COMMIT":
+        session.run(sql).fetchall()
+        found.append(background.blocks_writers())
+    assert found == [False, False, True, False]
 
 
 def test_the_advice_to_transfer_is_taken_back_when_the_rows_stop(sim, session, threads):

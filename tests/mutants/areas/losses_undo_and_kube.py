@@ -2,6 +2,7 @@
 
 from tests.mutants.area import Area
 
+RECOVERY_TESTS = "losses recovery_plan recovery_dangers recovery_files recovery placing".split()
 UNDO = "checks parents later identity script result findings plan signature timestamps".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing ownership old_policies omissions pods".split()
@@ -12,7 +13,7 @@ KUBE_TESTS += ["side_effects"]
 AREAS = {
     "losses": Area(
         sources={"dqshell/recovery/losses.py": "*", "dqshell/recovery/recovery.py": "*"},
-        tests=[f"tests/recovery/test_{name}.py" for name in ("losses", "recovery_plan", "recovery_files", "recovery")],
+        tests=[f"tests/recovery/test_{name}.py" for name in RECOVERY_TESTS],
     ),
     "undo": Area(
         sources={f"dqshell/history/undo/{name}.py": "*" for name in UNDO},
