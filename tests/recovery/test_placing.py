@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import re
 import shutil
@@ -10,10 +11,13 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
+from unittest.mock import patch
 
 import pytest
 
+from dqshell.recovery.data_places import find_data
 from dqshell.recovery.other_members import Answers
+from dqshell.recovery.recovery import read_home
 from dqshell.recovery.saved_member import MEMBER, SavedFile, SavedMember
 from tests.archive.test_member import ONE, TWO, Machine
 from tests.cli.program import Finished, within
@@ -306,3 +310,26 @@ def test_the_files_beside_a_linked_directory_are_corrected(lxd: Machine, tmp_pat
     assert node.local("SELECT address FROM raft_nodes") == [(ONE,)]
     assert node.run("recover", "--undo", "--yes", path).code == 0
     assert len(node.local("SELECT address FROM raft_nodes")) == 3
+
+
+def test_a_directory_with_other_data_does_not_count_as_recovered_from_the_archive(lxd: Machine, tmp_path: Path) -> None:
+    (tmp_path / "other").mkdir()
+    other = Machine(tmp_path / "other", "lxd", "nodes", "nodes_roles", "more")
+    other.archive("--with-keys")
+    assert (lxd.recover().code, other.recover().code) == (0, 0)
+    shutil.rmtree(lxd.to)
+    other.to.rename(lxd.to)
+    assert "already recovered" not in lxd.recover("--dry-run").stdout
+
+
+def test_an_unreadable_archive_beside_the_recovered_directory_is_named(lxd: Machine) -> None:
+    assert lxd.recover().code == 0
+    with patch("dqshell.recovery.recovery.recover_log", side_effect=PermissionError(errno.EACCES, "Permission denied")):
+        assert lxd.recover().stderr == Facts("to.before", "sudo")
+
+
+def test_the_members_files_are_not_looked_for_beside_a_tar_file(lxd: Machine, tmp_path: Path) -> None:
+    assert lxd.recover().code == 0
+    packed = shutil.make_archive(str(tmp_path / "packed"), "tar", lxd.to)
+    with find_data([packed]) as [place]:
+        assert read_home(place).archived is None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from dqshell.data_directory.configuration import StoredMember
@@ -12,11 +14,13 @@ from dqshell.recovery.data_owner import APP, BARE, Owner
 from dqshell.recovery.data_places import DataPlace
 from dqshell.recovery.recovery import Home
 from dqshell.recovery.recovery_steps import next_steps
+from dqshell.recovery.saved_member import MEMBER
 from tests.data_directory import build
 from tests.facts import Facts
 from tests.recovery.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until
 
 NEW = address(9)
+SAVED = {"server.crt": b""}
 
 
 @pytest.fixture(autouse=True)
@@ -266,3 +270,27 @@ def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_databas
     pages = build.first_page(0) + build.page(2)
     files.snapshot(5).write_bytes(build.compress(build.snapshot_data(old=(pages, b""))))
     assert not recovery.read_home(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages
+
+
+def test_a_directory_is_written_again_only_if_that_would_change_it(monkeypatch):
+    monkeypatch.setattr(recovery.Recovery, "texts", lambda _: {"info.yaml": "new"})
+    own = home(1)
+    first = plan(own)
+    assert (first.is_written, "\n".join(first.lines())) == (False, Facts("to be written", "info.yaml gets"))
+
+    own.recovered_with = first.after
+    again = "\n".join(plan(own).lines())
+    assert ("already recovered" in again, "info.yaml gets" in again) == (True, False)
+    assert not plan(own, home(2, log(11))).is_written, "the other directory has newer data"
+
+
+@pytest.mark.parametrize(
+    ("files", "is_kept", "is_written"), [({}, False, True), (SAVED, True, True), (SAVED, False, False)]
+)
+def test_an_archive_is_recovered_again_if_its_files_for_the_member_have_gone(tmp_path, files, is_kept, is_written):
+    found = plan(home(1))
+    found.target.path, found.target.recovered_with = str(tmp_path), found.after
+    found.machine = SimpleNamespace(files=files)
+    if is_kept:
+        (tmp_path / MEMBER).touch()
+    assert found.is_written == is_written

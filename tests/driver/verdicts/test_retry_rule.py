@@ -5,6 +5,7 @@ from contextlib import suppress
 import pytest
 
 from dqshell.driver import run_transaction
+from dqshell.driver.bulk.batch import most_rows
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.pep249.connection import Connection
@@ -307,6 +308,17 @@ def test_a_load_goes_on_if_its_earlier_batches_were_quick(sim, on_sim, way, seco
     with pytest.raises(TransactionLost):
         session.run(Statement(texts[2]), OneRequest(texts[2:]))
     assert bool(session.retry_rule.objection()) != goes_on
+
+
+def test_a_batch_is_quick_if_each_of_its_requests_is(sim):
+    sim.sqlite.execute(f"CREATE TRIGGER odd AFTER INSERT ON t BEGIN SELECT ({UNJUDGED}); END")
+    rows = 3 * most_rows(1)
+    bulk = Bulk(sim.session(), "t", width=1, rows=rows)
+    sim.fail("INSERT INTO t", *[held_up(0.5)] * 3, BLOCKED)
+    for number in range(2 * rows):
+        bulk.add([number])
+    bulk.flush()
+    assert (len(sim.rows), nodes_that_got(sim, "INSERT INTO t")[-1]) == (2 * rows, N2)
 
 
 def test_each_statement_of_one_request_is_judged(sim):

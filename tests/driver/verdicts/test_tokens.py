@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from unittest.mock import patch
 
 import pytest
 
@@ -553,7 +554,9 @@ def test_a_doubt_is_settled_through_named_nodes_if_the_recorded_ones_do_not_answ
         settle_later(doubt, [], Limits(), sim.network, sim.told)
 
     sim.members, sim.leader = members(N3, N4, N5), N4
-    assert settle_later(doubt, [N4], Limits(), sim.network, sim.told, are_named=True) is Fate.APPLIED
+    searches = [errors.NoLeader("none"), (N4, sim.members)]
+    with patch("dqshell.driver.sessions.exactly_once.in_doubt._leader_of", side_effect=searches):
+        assert settle_later(doubt, [N4], Limits(), sim.network, sim.told, are_named=True) is Fate.APPLIED
 
 
 def test_a_session_removes_its_row_and_old_ones_at_its_end_and_commits_nothing_else(sim, once):
