@@ -360,6 +360,7 @@ def test_of_two_operators_on_two_machines_who_drain_at_the_same_time_not_both_su
 
 
 @pytest.mark.slow
+@pytest.mark.timing
 @pytest.mark.parametrize("spares", [0, 1])
 def test_a_rolling_reboot_loses_nothing_of_what_is_written_meanwhile(
     spares: int, fresh_cluster: ClusterFactory

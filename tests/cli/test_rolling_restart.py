@@ -128,6 +128,7 @@ def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
 
 
 @slow
+@pytest.mark.timing
 def test_the_cluster_is_sound_afterwards(tmp_path: Path) -> None:
     with running_cluster() as cluster:
         site = Site(cluster, tmp_path)

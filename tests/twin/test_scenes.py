@@ -12,7 +12,7 @@ from .campaign import all_scenes
 from .harm import Harm
 from .scene import SOUND, Scene, judge
 
-pytestmark = pytest.mark.mixed
+pytestmark = [pytest.mark.mixed, pytest.mark.timing]  # the leadership moves beside a writer
 
 
 @pytest.mark.slow
