@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 import tty
 from typing import TYPE_CHECKING
 
@@ -99,6 +100,8 @@ def at_tab(line: str) -> set[str]:
 @pytest.mark.parametrize("line", ["tra", "nodes --fo", "nodes -f mark", "add --role ", "-C ", "--read /e"])
 def test_tab_imports_nothing_heavy(line: str) -> None:
     modules = at_tab(f"dqshell {line}")
+    if sys.version_info < (3, 11):
+        modules.discard("subprocess")  # click imports uuid, which imports platform, which imports this
     assert not modules & NEVER_IN_A_SCRIPT
     assert not any(
         name.startswith(("dqshell.repl.app", "dqshell.history", "dqshell.import_export")) for name in modules

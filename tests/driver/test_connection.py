@@ -389,7 +389,9 @@ def test_a_finalized_statement_is_gone_and_the_others_are_not(connection: Connec
     assert all_of(connection.query_prepared(second)) == [(2,)]
 
 
-@pytest.mark.parametrize("sql", ["SELEC", "SELECT * FROM nowhere", ""])
+@pytest.mark.parametrize(
+    "sql", ["SELEC", "SELECT * FROM nowhere", pytest.param("", marks=pytest.mark.servers(since="1.10"))]
+)
 def test_what_cannot_be_compiled_is_not_prepared(connection: Connection, sql: str) -> None:
     with pytest.raises(ProgrammingError):
         connection.prepare(sql)
