@@ -45,7 +45,10 @@ def imported(*arguments: str, stdin: int | None = None, **variables: str) -> set
         return [line.rpartition("|")[2].strip() for line in found]
 
     run = command(*arguments, options=["-X", "importtime"])
-    return set(lines(run)) - set(lines([run[0], "-X", "importtime", "-c", ""]))
+    modules = set(lines(run)) - set(lines([run[0], "-X", "importtime", "-c", ""]))
+    if "click" in modules and sys.version_info < (3, 11):
+        modules.discard("subprocess")  # click imports uuid, which imports platform, which imports this
+    return modules
 
 
 @pytest.mark.parametrize(
@@ -100,8 +103,6 @@ def at_tab(line: str) -> set[str]:
 @pytest.mark.parametrize("line", ["tra", "nodes --fo", "nodes -f mark", "add --role ", "-C ", "--read /e"])
 def test_tab_imports_nothing_heavy(line: str) -> None:
     modules = at_tab(f"dqshell {line}")
-    if sys.version_info < (3, 11):
-        modules.discard("subprocess")  # click imports uuid, which imports platform, which imports this
     assert not modules & NEVER_IN_A_SCRIPT
     assert not any(
         name.startswith(("dqshell.repl.app", "dqshell.history", "dqshell.import_export")) for name in modules
