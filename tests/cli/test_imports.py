@@ -47,7 +47,7 @@ def imported(*arguments: str, stdin: int | None = None, **variables: str) -> set
     run = command(*arguments, options=["-X", "importtime"])
     modules = set(lines(run)) - set(lines([run[0], "-X", "importtime", "-c", ""]))
     if "click" in modules and sys.version_info < (3, 11):
-        modules.discard("subprocess")  # click imports uuid, which imports platform, which imports this
+        modules -= {"subprocess", "_posixsubprocess", "msvcrt"}  # click imports uuid, and that imports platform
     return modules
 
 
