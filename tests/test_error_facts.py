@@ -124,3 +124,8 @@ def test_a_caution_stays_in_front_of_all_later_advice():
 def test_without_a_caution_or_new_advice_the_advice_is_left_as_it_is():
     assert Error("why").amended(advice=None).advice is None
     assert Error("why", advice="own").amended(caution="careful").amended(detail="more").advice == "own"
+
+
+def test_own_advice_replaces_the_request_for_a_rollback():
+    error = errors.TransactionLost("why", advice="own")
+    assert (errors.TransactionLost("why").asks_for_rollback, error.asks_for_rollback) == (True, False)
