@@ -100,3 +100,8 @@ def test_a_withheld_check_of_all_voters_keeps_what_it_has_found(cluster_of):
     cluster.errors = {2: DOES_NOT_TAKE_OVER, 3: Withheld("unsafe")}
     findings = cluster.check_all(1, 2, 3)
     assert (type(findings), findings.leader, list(findings.failed)) == (Unproven, N1, [N2])
+
+
+def test_a_node_that_fell_silent_by_a_transfer_is_told_from_one_that_died():
+    findings = Findings(failed={N1: StoppedAnswering("silent"), N2: NotAnswering("refused")})
+    assert [findings.failure(N1), findings.failure(N2)] == [Facts("since it lost the leadership"), Facts("any more")]
