@@ -127,7 +127,7 @@ STREAM_WRITERS = [
     Use(".log", "d '.log {}' '.timer on' 'SELECT 1'", "out.log"),
     Use("* --log", "backup --verify bare.db --log {}", "out.log", ends_at="bare.db.json"),
     Use("* --trace", "leader --trace {}", "out.log"),
-    Use("import --reject", "import --yes d ragged.csv --table loaded -H --reject {}", "out.csv", ends_at="rejected"),
+    Use("import --reject", "import --yes d ragged.csv --table ragged -H --reject {}", "out.csv", ends_at="rejected"),
 ]
 
 
