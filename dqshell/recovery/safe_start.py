@@ -84,9 +84,9 @@ def _about_former_members(inspection: Inspection, view: View, ask: Ask) -> str:
         return ""
     health = shell_command("dqshell", "health", "-s", ",".join(running), "--directory", inspection.place.shown)
     return (
-        f"and is the only voter by its files. But its former {plural(len(running), 'member', 'members')} "
-        f"{listed(running)} {plural(len(running), 'is', 'are')} running with the old data, so there may be two "
-        f"clusters. Keep this node stopped, and run `{health}` here."
+        f"and is the only voter by its files. But {listed(running)}, which the recovery has left out, "
+        f"{plural(len(running), 'is running, and lists', 'are running, and list')} this node as a member. So there may "
+        f"be two clusters. Keep this node stopped, and run `{health}` here."
     )
 
 
