@@ -29,7 +29,7 @@ _MARK = (
     r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{3,5}|"(?:[^"\\\n]|\\.)*"|'''
     r"""'''(?s:.*?)'{3,5}|'[^'\n]*'|#[^\n]*|[\[\]{}\n]"""
 )
-_COMMAND = r"(?m)^\s*(?:\.(?![0-9])|\\)"  # a line that may be a dot-command, or one of psql's
+_COMMAND_LINE = r"(?m)^\s*(?:\.(?![0-9])|\\)"  # a line that may be a dot-command, or one of psql's
 _SECTIONS = ("clusters", "shell", "queries")
 
 
@@ -70,8 +70,10 @@ class ConfigFile:
         """Forget `startup`, `pager`, and the queries with dot-commands. Returns whether there were any."""
         tables = [self.shell, *self.clusters.values()]
         dropped = [table.pop(key) for table in tables for key in ("startup", "pager") if table.get(key)]
-        dropped += [self.queries.pop(name) for name, text in list(self.queries.items()) if re.search(_COMMAND, text)]
-        return bool(dropped)
+        plain = {name: text for name, text in self.queries.items() if not re.search(_COMMAND_LINE, text)}
+        has_commands = plain != self.queries
+        self.queries = plain
+        return bool(dropped) or has_commands
 
     @cached_property
     def _lines(self) -> Mapping[tuple[str, ...], int]:
