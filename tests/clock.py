@@ -57,6 +57,10 @@ class Clock:
             self.background.add(threading.current_thread())
             time.sleep(seconds)
 
+    def finish_threads(self) -> None:
+        """Let the other threads finish their work, which takes no time. Those of a search go on after it has ended."""
+        self.wait(None, 0, 0.0)
+
     def wait(self, file: int | None, events: int, seconds: float | None = None, moment: float = 0.0) -> bool:
         """Let the other threads finish their work. If the file is not ready by then, the time runs out at once."""
         if seconds is None or threading.current_thread() is not self._test:

@@ -47,19 +47,24 @@ class _View:
 
 
 class Landscape:
-    """`ours` and `decoy` hold the data of two clusters, and the requests that they have got. Nobody else answers."""
+    """`ours` and `decoy` hold the data of two clusters, and the requests that they have got. Nobody else answers.
+
+    The nodes change only when no thread of the program is talking to one.
+    """
 
     def __init__(self, directory: Path) -> None:
         for name in "ours", "decoy":
             (directory / name).mkdir()
         self.ours, self.decoy = SimulatedCluster(directory / "ours"), SimulatedCluster(directory / "decoy")
         assert (self.ours.rows, self.decoy.rows) == ([], [])
+        self.clock = self.decoy.clock = self.ours.clock
         self.network = Network(5.0, self._dial)
         self.nodes: dict[str, _View] = {}
         self._streams: list[tuple[str, _Stream]] = []
 
     def run(self, listed: str, leader: str = "", *, at: str | None = None, is_decoy: bool = False) -> None:
         """These members, or only the nodes `at` these letters, now have this list and this leader."""
+        self.clock.finish_threads()
         data = self.decoy if is_decoy else self.ours
         if leader:
             data.leader = address(leader)
@@ -70,6 +75,7 @@ class Landscape:
             self.nodes[one] = _View(data, members(listed), address(leader) if leader else "")
 
     def kill(self, letters: str) -> None:
+        self.clock.finish_threads()
         for one in map(address, letters):
             self.nodes.pop(one, None)
             for at, stream in self._streams:
@@ -77,6 +83,7 @@ class Landscape:
                     stream.close()
 
     def close(self) -> None:
+        self.clock.finish_threads()
         self.ours.close()
         self.decoy.close()
 

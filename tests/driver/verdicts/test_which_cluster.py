@@ -31,6 +31,7 @@ def land(tmp_path, monkeypatch):
     monkeypatch.setattr(link, "_MIN_MEMBERS_SECONDS", -1e9)
     monkeypatch.setattr(link, "_MEMBERS_EVERY_ROUND_TRIPS", -1e9)
     with closing(Landscape(tmp_path)) as landscape:
+        landscape.clock.install(monkeypatch)
         yield landscape
 
 
@@ -38,7 +39,8 @@ def session_on(land, servers, **options):
     """A search in it hears each node once, and awaits no election."""
     if isinstance(servers, str):
         servers = [address(letter) for letter in servers]
-    return Session(servers, "db", limits=Limits(wait=0.1, idle=0), network=land.network, create=True, **options)
+    limits = Limits(wait=0.125, idle=0)  # exact in binary, so that the simulated clock reaches its end
+    return Session(servers, "db", limits=limits, network=land.network, create=True, **options)
 
 
 def write(land, servers, **options):
