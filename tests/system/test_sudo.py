@@ -15,6 +15,7 @@ from dqshell.cluster.maintenance.rolling import state as rolling
 from dqshell.cluster.planning import drain_records
 from dqshell.cluster.status.quorum import Member
 from dqshell.commands.framework.journal_location import journal
+from dqshell.commands.program import doctor
 from dqshell.commands.prompt import queries
 from dqshell.config import sandbox
 from dqshell.config.settings import Preferences
@@ -228,6 +229,8 @@ def test_commands_that_can_go_on_name_the_remedy(home, cluster, monkeypatch, wor
         assert within("-s", cluster.addresses[0], *words).code == 0
         assert Path(directories.state()).owner() == "root"
     monkeypatch.setattr(directories, "cache", directories.state)  # and not a folder in /dev/shm
+    # Only our effective user changes. The kernel hides such a child's root in /proc, so no node could be ended again.
+    monkeypatch.setattr(doctor, "_check_sandbox", lambda call: doctor.Finding(doctor.WARNING, "not checked"))
     with as_another_user():
         done = within("-s", cluster.addresses[0], *words)
     assert done.code == (6 if words == ["doctor"] else 0)
