@@ -7,7 +7,7 @@ from functools import partial
 
 from ...errors import Cancelled, DatabaseError, NotSent
 from ...system import clock
-from ...system.interrupts import note
+from ...system.interrupts import note, raise_if_interrupted
 from ...system.log import Logger
 from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
@@ -128,6 +128,7 @@ class State:
             return
         if connection.is_valid() and not connection.has_sent_ahead:
             try:
+                raise_if_interrupted()  # during the question, it would cost the connection
                 self.link.follow_members(connection)
             except DatabaseError as error:
                 self.drop_if_closed(error)

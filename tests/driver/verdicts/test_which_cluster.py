@@ -16,9 +16,10 @@ from dqshell.driver.routing.databases import find
 from dqshell.driver.routing.known_cluster import KnownCluster
 from dqshell.errors import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
+from dqshell.system import interrupts
 from tests.driver.landscape import Landscape, address, members
 from tests.driver.nodes import wait_until
-from tests.driver.simulated import Told
+from tests.driver.simulated import Told, held_up
 from tests.facts import Facts
 
 INSERT = "INSERT INTO t VALUES (random())"
@@ -181,6 +182,19 @@ def test_an_interrupt_of_the_question_for_the_members_leaves_a_statement_its_res
         monkeypatch.setattr("dqshell.driver.sessions.state.note", lambda: noted.append(True))
         assert (session.run(sql).fetchall(), noted, session.node) == (rows, [True], None)
     assert len(land.ours.rows) == stored
+
+
+def test_after_an_interrupt_that_came_too_late_the_members_are_not_asked_for(land, hears, monkeypatch):
+    """The interrupt would end that question, and with it the connection on which earlier reads can be confirmed."""
+    asked = []
+    land.run("A", "a")
+    with session_on(land, "a") as session:
+        session.run(INSERT)
+        land.ours.fail(INSERT, held_up().but(then=interrupts.note))
+        monkeypatch.setattr(Connection, "cluster", lambda connection: asked.append(connection.address))
+        session.run(INSERT)
+        assert (interrupts.forget(), asked, session.node) == (True, [], address("a"))
+    assert len(land.ours.rows) == 2
 
 
 def test_the_old_list_of_a_removed_node_leads_to_the_present_members(land):
