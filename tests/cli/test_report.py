@@ -28,6 +28,7 @@ SECRET = "correct horse battery staple"
 PARTS = ("Versions", "Health", "Nodes", "Members", "Databases", "Last elections", "Data directory", "Settings")
 
 
+@pytest.mark.timing  # after 5 s, a report leaves the rest out
 def test_it_has_no_key_and_no_row(tls_cluster: Sandbox, database: str) -> None:
     cert, key = (Path(path).read_text() for path in (tls_cluster.cert, tls_cluster.key))
     given = {"DQSHELL_SERVERS": ",".join(tls_cluster.addresses), "DQSHELL_CERT": cert, "DQSHELL_KEY": key}
