@@ -3,7 +3,8 @@
 For each release, this runs its own tests (see rewriting.py, selection.py and wording.py), and side_by_side.py with the
 installed release. What fails is a difference, and only those in differences.py are allowed.
 
-`newest` is for CI, which also runs today's suite. So it leaves out the files of tests that have not changed since.
+`newest` is for CI, which also runs today's suite. So it leaves out the files of tests that have not changed since. It
+also leaves out the tests of timing, which today's suite runs apart, on a quiet machine.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from tests.summary import note
 
 from .differences import DIFFERENCES, RELEASES, UNRELIABLE
 from .rewriting import rewrite
-from .selection import select, unchanged_files
+from .selection import marked_as_timing, select, unchanged_files
 from .wording import Wording
 
 HERE = Path(__file__).parent
@@ -82,11 +83,11 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     ]
     subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
     shutil.rmtree(tree / "tests" / HERE.name, ignore_errors=True)  # today's takes its place
-    left_out = unchanged_files(tree, ROOT) if only_changed else set()
+    left_out = unchanged_files(tree, ROOT) | marked_as_timing(ROOT) if only_changed else set()
     rewrite(tree, Wording.of_package(tree / "dqshell"))
-    tests = [test for test in select(tree) if test.partition("::")[0] not in left_out]
+    tests = [test for test in select(tree) if test not in left_out and test.partition("::")[0] not in left_out]
     if left_out:
-        print(f"Files of tests that have not changed are left to ./dev test. For all, run: ./dev released {release}")
+        print(f"Unchanged files and tests of timing are left to ./dev test. For all, run: ./dev released {release}")
     for test in sorted(UNRELIABLE.keys() & tests):
         tests.remove(test)
         report(f"skipped (1): {test} of {release}: {UNRELIABLE[test]}")

@@ -54,6 +54,21 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "An archive trusted a member's files by their names. The keys and certificates of these tests are an x.",
+        {
+            "242daa3": """test_keys_are_kept_only_on_request test_the_files_of_a_former_member_do_not_count
+                test_an_older_archive_gets_no_promise_until_the_next_run""",
+        },
+    ),
+    Difference(
+        "`archive` exited with 0 although a file that it had saved was lost on the machine.",
+        {"242daa3": "test_a_complete_copy_is_not_replaced_by_an_incomplete_one"},
+    ),
+    Difference(
+        "The printed `systemctl start` of LXD or Incus could hang, and start nothing.",
+        {"242daa3": "test_lxd_has_its_own_names_and_no_new_addresses test_what_the_user_names_counts_for_a_copy"},
+    ),
+    Difference(
         "A script went on after Ctrl-C had ended its watch.",
         {"242daa3": "test_a_dot_command_in_a_pipe_writes_the_same_json"},
     ),

@@ -26,6 +26,8 @@ RENAMED = {
 
 _TODAY = "tests.compatibility.today"
 _PRIVATE_IMPORT = re.compile(r"\bfrom dqshell\.(?!(driver|driver\.transport|errors) import)")
+# What fixtures replace for all tests of a file, and today's program has in another form. It runs without that.
+_REPLACED_BY_NAME = re.compile(r"^dqshell(?=\.(directories\.|system\.progress\.|[\w.]+\.ask_members$))")
 _OF_THE_LIBRARY = {"message", "advice", "heard"}  # attributes with messages: of errors, and of the tests' listener
 _MESSAGES = {"stderr", "first", *_OF_THE_LIBRARY}
 
@@ -79,7 +81,7 @@ class _Imports(ast.NodeTransformer):
         """Rewrite the programs that a test runs with `python -c`, and what its fixtures replace by name."""
         if isinstance(node.value, str):
             node.value = _PRIVATE_IMPORT.sub("from released.", node.value)
-            node.value = re.sub(r"^dqshell(?=\.directories\.)", "released", node.value)
+            node.value = _REPLACED_BY_NAME.sub("released", node.value)
         return node
 
 

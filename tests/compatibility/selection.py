@@ -45,6 +45,16 @@ def unchanged_files(tree: Path, today: Path) -> set[str]:
     return {name for name in kept if _substance(today / _renamed(name)) == _substance(tree / name)}
 
 
+def marked_as_timing(today: Path) -> set[str]:
+    """The functions of today's suite that need a real election or limit to be on time, as pytest names them."""
+    found = set()
+    for file in today.glob("tests/**/test_*.py"):
+        for node in ast.parse(file.read_bytes()).body:
+            if isinstance(node, ast.FunctionDef) and "pytest.mark.timing" in map(ast.unparse, node.decorator_list):
+                found.add(f"{file.relative_to(today).as_posix()}::{node.name}")
+    return found
+
+
 def _renamed(text: str) -> str:
     """A path or a line of code, with today's names for the folders of tests."""
     return re.sub(r"(?<=\btests[./])\w+", lambda folder: RENAMED.get(folder[0], folder[0]), text)
@@ -110,10 +120,14 @@ def _uses(definition: ast.stmt, module: str) -> set[str]:
                 used.update(f"{place}.{name}" for place in with_fixtures)
             case ast.ImportFrom(source, [imported]):
                 used.add(f"{source}.{imported.name}")
+            case ast.Call(ast.Attribute(_, "setattr"), [_, ast.Call(ast.Attribute(_, "only_loopback"))]):
+                pass  # `within` keeps the program from other hosts in this way
             case ast.Call(ast.Attribute(_, "setattr"), [owner, *_]) if not ast.unparse(owner).startswith("logging"):
                 used.add(_UNFIT)
             case ast.Attribute(ast.Attribute(_, "stderr"), "readline"):
                 used.add(_UNFIT)
+            case ast.Attribute(ast.Name(neighbour), name) if neighbour.startswith("test_"):
+                used.add(".".join([*folders, neighbour, name]))  # as in `node = test_swap.node`, which shares a fixture
             case ast.Attribute(owner, name) if re.match("_[a-z]", name) and ast.unparse(owner) != "self":
                 used.add(f"released.{name}")
     return used

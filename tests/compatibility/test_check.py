@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import shutil
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -11,7 +12,7 @@ import pytest
 from tests.compatibility import check
 from tests.compatibility.differences import RELEASES, Difference
 from tests.compatibility.rewriting import rewrite
-from tests.compatibility.selection import select, unchanged_files
+from tests.compatibility.selection import marked_as_timing, select, unchanged_files
 from tests.compatibility.wording import Wording
 
 SOURCE = ["error: ", "there is no table ", " leads already", "line "]
@@ -70,6 +71,37 @@ def test_replaced(monkeypatch): monkeypatch.setattr(Session, "run", None)
     imports = rewritten(text, tmp_path).read_text().splitlines()[:2]
     assert imports == ["from dqshell.driver import Session", "from released.driver import state"]
     assert select(tmp_path) == ["tests/driver/test_it.py::test_public"]
+
+
+@pytest.mark.parametrize("way", ["within", "dqshell", "Running"])
+def test_each_of_todays_ways_to_run_the_program_will_be_selected(way: str, tmp_path: Path) -> None:
+    """A helper that seems to replace a part of the program would take most tests out of the check, in silence."""
+    folder = tmp_path / "tests/cli"
+    folder.mkdir(parents=True)
+    shutil.copy(check.ROOT / "tests/cli/program.py", folder)
+    (folder / "test_it.py").write_text(f"from tests.cli.program import {way}\ndef test_it(): {way}('nodes')")
+    (tmp_path / "dqshell").mkdir()
+    rewrite(tmp_path, Wording(SOURCE))
+    assert select(tmp_path) == ["tests/cli/test_it.py::test_it"]
+
+
+def test_a_fixture_of_a_neighbour_that_replaces_a_part_of_the_program_counts(tmp_path: Path) -> None:
+    text = """
+from tests.cli.program import within
+from tests.driver import test_other
+patched = test_other.patched
+def test_patched(patched): within()
+def test_plain(): within()
+"""
+    neighbour = rewritten(text, tmp_path).with_name("test_other.py")
+    neighbour.write_text("def patched(monkeypatch): monkeypatch.setattr(restore, 'LARGEST', 0)")
+    assert select(tmp_path) == ["tests/driver/test_it.py::test_plain"]
+
+
+def test_tests_of_timing_are_found_by_their_mark(tmp_path: Path) -> None:
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/test_it.py").write_text("@pytest.mark.timing\ndef test_election(): ...\ndef test_other(): ...")
+    assert marked_as_timing(tmp_path) == {"tests/test_it.py::test_election"}
 
 
 def test_the_list_must_have_each_difference_and_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
