@@ -83,7 +83,9 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     ]
     subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
     shutil.rmtree(tree / "tests" / HERE.name, ignore_errors=True)  # today's takes its place
-    left_out = unchanged_files(tree, ROOT) | marked_as_timing(ROOT) if only_changed else set()
+    left_out = set()  # whole files, and single tests
+    if only_changed:
+        left_out = unchanged_files(tree, ROOT) | marked_as_timing(ROOT)
     rewrite(tree, Wording.of_package(tree / "dqshell"))
     tests = [test for test in select(tree) if test not in left_out and test.partition("::")[0] not in left_out]
     if left_out:

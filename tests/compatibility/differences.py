@@ -54,7 +54,7 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
-        "An archive trusted a member's files by their names. The keys and certificates of these tests are an x.",
+        "An archive trusted a member's files by their names. These tests use the text 'x' as keys and certificates.",
         {
             "242daa3": """test_keys_are_kept_only_on_request test_the_files_of_a_former_member_do_not_count
                 test_an_older_archive_gets_no_promise_until_the_next_run""",

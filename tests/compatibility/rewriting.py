@@ -26,7 +26,8 @@ RENAMED = {
 
 _TODAY = "tests.compatibility.today"
 _PRIVATE_IMPORT = re.compile(r"\bfrom dqshell\.(?!(driver|driver\.transport|errors) import)")
-# What fixtures replace for all tests of a file, and today's program has in another form. It runs without that.
+# Private names that automatic fixtures patch, and that have changed since. These patches go to the release's own
+# package, so today's program runs unpatched.
 _REPLACED_BY_NAME = re.compile(r"^dqshell(?=\.(directories\.|system\.progress\.|[\w.]+\.ask_members$))")
 _OF_THE_LIBRARY = {"message", "advice", "heard"}  # attributes with messages: of errors, and of the tests' listener
 _MESSAGES = {"stderr", "first", *_OF_THE_LIBRARY}

@@ -121,7 +121,7 @@ def _uses(definition: ast.stmt, module: str) -> set[str]:
             case ast.ImportFrom(source, [imported]):
                 used.add(f"{source}.{imported.name}")
             case ast.Call(ast.Attribute(_, "setattr"), [_, ast.Call(ast.Attribute(_, "only_loopback"))]):
-                pass  # `within` keeps the program from other hosts in this way
+                pass  # this patch in `within` only blocks other hosts, and replaces no part of the program
             case ast.Call(ast.Attribute(_, "setattr"), [owner, *_]) if not ast.unparse(owner).startswith("logging"):
                 used.add(_UNFIT)
             case ast.Attribute(ast.Attribute(_, "stderr"), "readline"):

@@ -229,7 +229,8 @@ def test_commands_that_can_go_on_name_the_remedy(home, cluster, monkeypatch, wor
         assert within("-s", cluster.addresses[0], *words).code == 0
         assert Path(directories.state()).owner() == "root"
     monkeypatch.setattr(directories, "cache", directories.state)  # and not a folder in /dev/shm
-    # Only our effective user changes. The kernel hides such a child's root in /proc, so no node could be ended again.
+    # The test changes only its effective user, so it may not read /proc/PID/root of its children. doctor could start a
+    # node, but would not find it again to stop it.
     monkeypatch.setattr(doctor, "_check_sandbox", lambda call: doctor.Finding(doctor.WARNING, "not checked"))
     with as_another_user():
         done = within("-s", cluster.addresses[0], *words)

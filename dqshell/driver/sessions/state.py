@@ -128,7 +128,7 @@ class State:
             return
         if connection.is_valid() and not connection.has_sent_ahead:
             try:
-                raise_if_interrupted()  # during the question, it would cost the connection
+                raise_if_interrupted()  # a pending interrupt would cancel the request, and close the connection
                 self.link.follow_members(connection)
             except DatabaseError as error:
                 self.drop_if_closed(error)
