@@ -11,6 +11,7 @@ from ..errors import (
     ExitCode,
     IntegrityError,
     InterfaceError,
+    Interrupted,
     NoValue,
     ProgrammingError,
 )
@@ -78,7 +79,7 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
             return console.no_such_database(session.database)
         if not error.advice and (name := meant(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
-    except Cancelled:  # it takes effect after the error was reported
+    except (Cancelled, Interrupted):  # it takes effect after the error was reported
         note()
     except Error:  # the next statement meets that
         pass

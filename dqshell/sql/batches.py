@@ -25,6 +25,7 @@ from ..sqltext.splitter import SplitStatement
 from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
 from ..system import clock
+from ..system.interrupts import note
 from .script import Item
 
 Run = Callable[[Statement, OneRequest], object]
@@ -121,6 +122,9 @@ class Batches:
         try:
             with session.own_reads():
                 texts = self._texts(groups, session)
+        except Interrupted:  # it stops the next statement
+            note()
+            texts = []
         except Error:  # the next statement causes and reports the same error
             texts = []
         if not texts:

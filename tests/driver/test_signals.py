@@ -10,8 +10,10 @@ import pytest
 import sqlalchemy as sa
 
 from dqshell import driver
+from dqshell.driver.sessions.ignored_pragmas import without_effect
 from dqshell.driver.transport import stream
 from dqshell.errors import Abandoned, Interrupted, Outcome, ReadCutOff
+from dqshell.sqltext.statement import Statement
 
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT i FROM n"
 
@@ -110,3 +112,13 @@ def test_sqlalchemy_does_not_wrap_it(cluster, database, kind):
         connection.exec_driver_sql("SELECT 1")
     engine.dispose()
     assert raised.value.outcome is Outcome.NOT_APPLIED
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, TimeoutError, TooLate])
+def test_the_check_of_a_pragma_neither_hides_it_nor_calls_the_pragma_not_applied(program, kind):
+    pragma = Statement("PRAGMA user_version = 7")
+    program.session.run(pragma)
+    with signalled(kind) as raised:
+        without_effect(program.session, pragma)
+    assert type(raised.value) is kind
+    assert program.execute("PRAGMA user_version").fetchall() == [(7,)]

@@ -113,3 +113,29 @@ def test_an_interrupt_that_comes_too_late_makes_no_success_of_an_import_that_lef
         shell.run(f".import {tmp_path}/f t\n")
         assert shell.interpreter.finish() == ExitCode.INTERRUPTED
     assert shell.errors == Facts("interrupted", "2 rows inserted", f"not done: 1 row of {tmp_path}/f")
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        pytest.param("BEGIN;\n" + "INSERT INTO t VALUES (1);\n" * 30 + "COMMIT;", id="a batch"),
+        pytest.param("PRAGMA user_version = 1;\nPRAGMA auto_vacuum = 0;", id="a PRAGMA's effect"),
+        pytest.param(".bail off\nSELECT nmber FROM t;", id="a mistyped name"),
+    ],
+)
+def test_an_interrupt_of_our_own_queries_stops_the_script(cluster: Sandbox, database: str, script: str) -> None:
+    """Other errors of such queries are ignored."""
+    with Session(cluster.addresses, database, create=True) as other:
+        other.run("CREATE TABLE t (number)")
+    for moment in count(1):
+        with Session(cluster.addresses, database) as session:
+            shell = Shell(Interpreter(session, console(), in_script=True))
+            shell.run("SELECT 1;")
+            interrupt = Interrupt(moment)
+            with interrupt:
+                went_on = shell.interpreter.run(f"{script}\n.print end\n")  # in one piece, as a batch needs it
+            if not interrupt.came:
+                return
+            errors = shell.errors
+            assert shell.interpreter.failures.interrupted, (moment, errors)
+            assert not went_on, (moment, errors)

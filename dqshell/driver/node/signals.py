@@ -57,6 +57,11 @@ def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
     return combined
 
 
+def without_outcome(error: Interrupted) -> BaseException:
+    """The exception that `with_outcome` has turned into this error."""
+    return getattr(error, "_raised", Cancelled("interrupted"))
+
+
 def without_statement(error: Error) -> BaseException:
     """The interrupt that `error` reports, without the outcome of a statement that the program does not know about."""
     plain = Interrupted("interrupted")
