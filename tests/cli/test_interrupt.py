@@ -251,8 +251,9 @@ def test_sigterm_ends_the_whole_script_in_a_watch_as_ctrl_c_does(
             assert session.run("SELECT a FROM t").fetchall() == [(1,)]
 
 
-def test_ctrl_c_is_the_usual_end_of_a_watch_that_nothing_follows(cluster: Sandbox, database: str) -> None:
-    with Running("-s", cluster.addresses[0], database, ".watch 0.1 SELECT 'begun'") as running:
+@pytest.mark.parametrize("end", ["", "\n.quit\n", "\n\\q\nSELECT never;\n"])
+def test_ctrl_c_is_the_usual_end_of_a_watch_that_nothing_follows(end: str, cluster: Sandbox, database: str) -> None:
+    with Running("-s", cluster.addresses[0], database, f".watch 0.1 SELECT 'begun'{end}") as running:
         assert running.stdout.readline()
         running.interrupt(signal.SIGINT)
         _, done = running.seconds_to_finish()

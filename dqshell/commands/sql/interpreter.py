@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 _DIALECT_SAMPLE_CHARACTERS = 4000  # characters of the input by which a script for another database is recognized
 _MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 _GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands, if they have arguments
+_QUIT_COMMANDS = (".quit", ".exit", ".q", "\\q", "\\quit")
 _LOOKAHEAD_ITEMS = 400  # following items that a statement is told about
 
 
@@ -293,6 +294,8 @@ class Interpreter:
             return True  # it is reported if more follows
         if self._in_script and not isinstance(item, DotCommand):
             return True  # it was meant for the program that got the result
+        if self._in_script and behind and behind[0].text.strip() in _QUIT_COMMANDS:
+            return True  # nothing is left undone
         self.failures.interrupted = True
         if not self.reads_script:
             return False
