@@ -34,6 +34,7 @@ SHORT = [
     (27, "prompt-transaction", "sighup"),
     (28, "select", "stall"),
     (37, "prompt-select", "stall"),
+    (51407, "connection-dropped", "stall"),
     (29, "script-reads", "transfer"),
     (30, "transaction-writes", "slow-transfer"),
     (31, "import", "leader-killed"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import subprocess
 import sys
 import threading
@@ -258,3 +259,19 @@ def test_a_reader_begins_again_while_another_has_the_lock(session: Session, othe
     session.run("SELECT n FROM t")
     wait_for_rollback(notices)
     assert session.run("SELECT n FROM t").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize("sql", ["SELECT n FROM t", "UPDATE t SET n = 2"])
+def test_a_dropped_connection_ends_its_transaction_before_any_garbage_collection(other: Session, sql: str) -> None:
+    gc.disable()
+    try:
+        program = driver.connect(other.addresses, other.database)
+        program.execute(sql)
+        assert program.in_transaction
+        connection = program.session._state.link.connection
+        del program
+        wait_until(lambda: connection.closed, "the transaction is still open")
+        other.run("UPDATE t SET n = n + 10")
+    finally:
+        gc.enable()
+    assert other.run("SELECT n FROM t").fetchall() == [(11,)]

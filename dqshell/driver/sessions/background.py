@@ -7,6 +7,7 @@ program may cause one in these ways:
     its transaction is idle       a thread sees to that, too; see idle_timeout.py
     it drops a result             the rest is read at once, because the process may end at any moment afterwards
     it ends, and still has one    `finish_all`
+    it drops a transaction        the connection is closed when its session is freed
 
 One thread of the process watches all sessions that hold something, and ends when there are none. The program and the
 threads never use a connection at the same time: each holds the keeper's lock.
@@ -62,6 +63,17 @@ class Keeper:
         self._ran = 0.0  # when the last statement was answered
         self._is_stuck = False  # whether no more of that statement's result can be read on
         _all.add(self)
+
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        """Roll back the transaction of a session that was never closed, because nothing watches it any more.
+
+        The connection is part of a reference cycle, so it would stay open until the next garbage collection.
+        """
+        if is_finalizing():  # modules may be gone, even `sys`, and the end of the process closes the socket
+            return
+        connection = self._state.link.connection
+        if connection is not None and self._state.transaction.is_open and not self._has_unread_results:
+            connection.close()
 
     def __enter__(self) -> None:
         if self._interrupt is not None and threading.current_thread() is threading.main_thread():
