@@ -28,8 +28,9 @@ def frozen_with(script: str, cluster: Sandbox, *options: str, before: str) -> It
     --unsafe, no look at the schema goes before a write.
     """
     [address] = cluster.addresses
+    state = f"{cluster.directory}/state"  # or it would settle what an earlier test has left in doubt at this address
     for _ in range(10):
-        with Running("-s", address, "--unsafe", *options, "db") as running:
+        with Running("-s", address, "--unsafe", *options, "db", XDG_STATE_HOME=state) as running:
             running.begin(before)
             cluster.pause(1)
             running.say(script)
