@@ -251,13 +251,43 @@ def test_sigterm_ends_the_whole_script_in_a_watch_as_ctrl_c_does(
             assert session.run("SELECT a FROM t").fetchall() == [(1,)]
 
 
-@pytest.mark.parametrize("end", ["", "\n.quit\n", "\n\\q\nSELECT never;\n"])
-def test_ctrl_c_is_the_usual_end_of_a_watch_that_nothing_follows(end: str, cluster: Sandbox, database: str) -> None:
-    with Running("-s", cluster.addresses[0], database, f".watch 0.1 SELECT 'begun'{end}") as running:
+WATCH = ".watch 0.1 SELECT 'begun'"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code"),
+    [
+        ([WATCH], 0),
+        ([f"{WATCH}\n.quit\n"], 0),
+        ([f"{WATCH}\n\\q\nSELECT never;\n"], 0),
+        ([f"{WATCH}\n.EX 9\n"], 9),
+        ([WATCH, ".quit 0"], 0),
+    ],
+    ids=["nothing", "quit", "psql", "abbreviated", "next argument"],
+)
+def test_ctrl_c_is_the_usual_end_of_a_watch_that_nothing_follows(
+    arguments: list[str], code: int, cluster: Sandbox, database: str
+) -> None:
+    with Running("-s", cluster.addresses[0], database, *arguments) as running:
         assert running.stdout.readline()
         running.interrupt(signal.SIGINT)
         _, done = running.seconds_to_finish()
-    assert (done.code, done.stderr.strip()) == (0, "")
+    assert (done.code, done.stderr.strip()) == (code, "")
+
+
+@pytest.mark.parametrize(("later", "code"), [("", 0), (".quit\n", 0), (".print ran\n", 130), (".qiut\n", 130)])
+def test_after_a_watch_the_input_that_arrives_later_decides(
+    later: str, code: int, cluster: Sandbox, database: str
+) -> None:
+    with Running("-s", cluster.addresses[0], database) as running:
+        running.say(f"{WATCH}\n")
+        assert running.stdout.readline()
+        running.interrupt(signal.SIGINT)
+        with pytest.raises(subprocess.TimeoutExpired):
+            running.process.wait(0.3)
+        running.say(later)
+        done = running.finish()
+    assert (done.code, "ran" in done.stdout) == (code, False), done
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])

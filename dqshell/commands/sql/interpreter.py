@@ -48,7 +48,6 @@ if TYPE_CHECKING:
 _DIALECT_SAMPLE_CHARACTERS = 4000  # characters of the input by which a script for another database is recognized
 _MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 _GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands, if they have arguments
-_QUIT_COMMANDS = (".quit", ".exit", ".q", "\\q", "\\quit")
 _LOOKAHEAD_ITEMS = 400  # following items that a statement is told about
 
 
@@ -98,7 +97,7 @@ class Interpreter:
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
-        self._held_interrupt: tuple[Error, Place | None] | None = None  # reported only if more input follows
+        self._held_interrupt: tuple[Error, Place | None] | None = None  # reported only if more than .quit follows
         self._had_unconfirmed_reads = False  # before the current item
 
     @property
@@ -233,6 +232,8 @@ class Interpreter:
         """Run the items in a piece of the input, whose length is `size`. Returns whether to go on."""
         index = 0
         while index < len(items):
+            if self._held_interrupt is not None and not self._quits(items[index]):
+                return self._report_failure(*self._held_interrupt)
             batch = None if self.position.number < self.position.first else self._executor.batch(items, index)
             behind = items[index + 1 : index + 1 + _LOOKAHEAD_ITEMS]
             if not self._run_item(items[index], batch, file, behind):
@@ -253,8 +254,6 @@ class Interpreter:
 
     def _run_item(self, item: Item, batch: CombinedStatements | None, file: str | None, behind: Sequence[Item]) -> bool:
         """Run one item, or the `batch` that begins with it. `behind`: the items after it. Returns whether to go on."""
-        if self._held_interrupt is not None:
-            return self._report_failure(*self._held_interrupt)
         place = self._begin_item(item, file, has_more=bool(behind))
         interrupts = times_interrupted()
         goes_on = True
@@ -285,25 +284,29 @@ class Interpreter:
             known_place = None if self.position.place is None else place
             goes_on = self._fail_or_hold(self._interrupt_error(), known_place, behind)
         if goes_on and times_interrupted() != interrupts:
-            return self._stop_behind(item, behind)
+            return self._stop_behind(item)
         return goes_on
 
-    def _stop_behind(self, item: Item, behind: Sequence[Item]) -> bool:
+    def _stop_behind(self, item: Item) -> bool:
         """Ctrl-C has ended a `.watch` or a pager, as it should. Stop what follows. Returns whether to go on."""
         if self._held_interrupt is not None:
             return True  # it is reported if more follows
         if self._in_script and not isinstance(item, DotCommand):
             return True  # it was meant for the program that got the result
-        if self._in_script and behind and behind[0].text.strip() in _QUIT_COMMANDS:
-            return True  # nothing is left undone
         self.failures.interrupted = True
         if not self.reads_script:
             return False
         error = Interrupted("interrupted; the rest of the script was not run")
-        if self._in_script and not behind and has_ended(self._input):
+        if self._in_script:
             self._held_interrupt = error, None
             return True
         return self._report_failure(error, None)
+
+    def _quits(self, item: Item) -> bool:
+        """Whether the item ends the input, so that an interrupt before it leaves nothing undone."""
+        from .resumable import is_quit
+
+        return isinstance(item, DotCommand) and is_quit(self, item.text)
 
     def _begin_item(self, item: Item, file: str | None, has_more: bool) -> Place:
         """Count an item, and return its place."""

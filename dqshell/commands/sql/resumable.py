@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from ...sql.one_transaction import OneTransaction
     from ..framework.parsing import Values
 
+_QUIT_NAMES = r"exit quit \q \quit"
+
 
 class Treatment(Enum):
     """What becomes of a command that another run has carried out."""
@@ -80,6 +82,15 @@ def find_command(shell: Shell, text: str) -> tuple[DotCommandSpec, list[str]]:
 
         return find_psql(text)
     return find(shell.commands, text)
+
+
+def is_quit(shell: Shell, text: str) -> bool:
+    """Whether a line is `.quit`, in any of its spellings."""
+    try:
+        command, _ = find_command(shell, text)
+    except Error:
+        return False
+    return command.name in _QUIT_NAMES.split()
 
 
 def prepare_transaction(
@@ -323,7 +334,8 @@ def _run(use: Use) -> Treatment:
 
 
 _LIST: Sequence[tuple[Callable[[Use], Treatment], str]] = (
-    (_does_nothing, r"exit quit \q \quit \r \reset \echo"),
+    (_does_nothing, _QUIT_NAMES),
+    (_does_nothing, r"\r \reset \echo"),
     (_shows, r"databases help last print show size tables \? \conninfo \h \help \l \list \qecho \s"),
     (_shows, "backup cluster compare describe health leader models nodes plan query-models"),
     (_shows_tables, r"dump indexes references schema \d \di \dp \dt \dv \z"),
