@@ -15,6 +15,7 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQ
 from sqlalchemy.exc import ArgumentError
 
 from . import driver
+from .driver.node.signals import verdict_of
 from .driver.pep249.executemany import after_changes
 from .driver.sessions.exactly_once.token import TABLE
 from .errors import Error
@@ -111,8 +112,8 @@ class Dialect(SQLiteDialect):
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
         try:
             cursor.execute(statement, parameters)
-        except Error as error:
-            if context is None or not context.applied:
+        except BaseException as error:
+            if context is None or not context.applied or verdict_of(error) is None:
                 raise
             raise after_changes(error, f"{counted(context.applied, 'row')} changed") from None
         # Outside a transaction, these rows are committed, so the error of a later statement must report them.

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import pickle
 import signal
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from itertools import count
+from threading import current_thread, main_thread
 
 import pytest
 import sqlalchemy as sa
 
 from dqshell import driver
+from dqshell.driver.node.signals import with_outcome
 from dqshell.driver.sessions.ignored_pragmas import without_effect
 from dqshell.driver.transport import stream
 from dqshell.errors import Abandoned, Interrupted, Outcome, ReadCutOff
@@ -45,6 +48,32 @@ def signalled(kind, method="receive_into"):
         with pytest.MonkeyPatch.context() as patch, pytest.raises(kind) as raised:  # noqa: PT012
             patch.setattr(stream.Stream, method, first)
             yield raised
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+
+
+@contextmanager
+def signalled_before_send(kind, sends):
+    """A real signal arrives after the driver has sent this many times. Yields a list that gets the exception."""
+    original = stream.Stream.send
+    numbers = count()
+
+    def handler(*_):
+        raise kind
+
+    def send(*arguments):
+        if current_thread() is main_thread() and next(numbers) == sends:
+            signal.raise_signal(signal.SIGUSR1)
+        return original(*arguments)
+
+    caught = []
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(stream.Stream, "send", send)
+            yield caught
+    except kind as error:
+        caught.append(error)
     finally:
         signal.signal(signal.SIGUSR1, before)
 
@@ -114,11 +143,77 @@ def test_sqlalchemy_does_not_wrap_it(cluster, database, kind):
     assert raised.value.outcome is Outcome.NOT_APPLIED
 
 
-@pytest.mark.parametrize("kind", [KeyboardInterrupt, TimeoutError, TooLate])
+@pytest.mark.parametrize("kind", KINDS)
 def test_the_check_of_a_pragma_neither_hides_it_nor_calls_the_pragma_not_applied(program, kind):
     pragma = Statement("PRAGMA user_version = 7")
     program.session.run(pragma)
     with signalled(kind) as raised:
         without_effect(program.session, pragma)
     assert type(raised.value) is kind
+    assert not hasattr(raised.value, "outcome")
+    assert not getattr(raised.value, "__notes__", None)
     assert program.execute("PRAGMA user_version").fetchall() == [(7,)]
+
+
+def insert_by_script(program):
+    program.executescript("INSERT INTO t VALUES (1); SELECT 2; INSERT INTO t VALUES (3);")
+
+
+def insert_one_by_one(program):
+    program.executemany("INSERT INTO t VALUES (?)", [(1,), (2,), (3,)])
+
+
+def insert_in_batches(program):
+    def rows():
+        yield from [(1,), (2,)]
+        program.execute("SELECT 1")  # this commits the rows so far
+        yield (3,)
+
+    program.executemany("INSERT INTO t VALUES (?)", rows())
+
+
+def set_a_pragma(program):
+    program.execute("PRAGMA user_version = 7")
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, TooLate, SystemExit])
+@pytest.mark.parametrize("work", [insert_by_script, insert_one_by_one, insert_in_batches, set_a_pragma])
+def test_a_call_of_several_statements_has_the_outcome_of_the_whole_call(program, work, kind):
+    program.autocommit = True
+    changes = "SELECT (SELECT count(*) FROM t) + user_version FROM pragma_user_version"
+    with closing(driver.connect(program.session.addresses, program.session.database, autocommit=True)) as referee:
+        for moment in count():
+            before = referee.execute(changes).fetchall()
+            with signalled_before_send(kind, moment) as caught:
+                work(program)
+            if not caught:
+                break
+            [error] = caught
+            assert not program.in_transaction, moment
+            if hasattr(error, "outcome"):
+                has_changed = referee.execute(changes).fetchall() != before
+                truth = Outcome.APPLIED if has_changed else Outcome.NOT_APPLIED
+                assert error.outcome in (truth, Outcome.UNKNOWN), moment
+                assert error.__notes__ == [f"outcome of the statement: {error.outcome.value}"], moment
+    assert moment > 1
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+def test_an_interrupted_rollback_of_a_block_leaves_no_lost_transaction(program, kind):
+    session = program.session
+    with ExitStack() as stack:
+        block = stack.enter_context(session.atomic(write=True))
+        session.run("INSERT INTO t VALUES (1)")
+        block.discard()
+        with signalled(kind) as raised:
+            stack.close()
+    assert raised.value.outcome is Outcome.NOT_APPLIED
+    assert session.run("SELECT a FROM t").fetchall() == []
+
+
+def test_an_exception_that_is_raised_again_gets_the_new_outcome():
+    leave = SystemExit(3)
+    with_outcome(leave, Interrupted("interrupted"))
+    assert with_outcome(leave, Abandoned("interrupted")) is leave
+    copy = pickle.loads(pickle.dumps(leave))
+    assert (copy.code, copy.outcome, len(copy.__notes__)) == (3, Outcome.UNKNOWN, 1)

@@ -22,7 +22,7 @@ from ...errors import (
     TransactionLost,
 )
 from ...system.log import Logger
-from ..node.signals import without_statement
+from ..node.signals import verdict_of, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
 from .batch import BadRow, Batch, InsertStatement, Rejected, Row
@@ -189,15 +189,16 @@ class Bulk:
                 for rejected in batch.rejected():
                     self._reject(rejected)
             raise
-        except Interrupted as error:
-            if error.outcome is not Outcome.APPLIED:
-                raise
-            self._account_for(batch)
-            raise without_statement(error) from None
         except BadRow as bad:
             if not careful:
                 raise
             self._commit_halves(packs, bad.error)
+        except BaseException as error:
+            verdict = verdict_of(error)
+            if not (isinstance(verdict, Interrupted) and verdict.outcome is Outcome.APPLIED):
+                raise
+            self._account_for(batch)
+            raise without_statement(error) from None
 
     def _commit_halves(self, packs: Sequence[Pack], error: Error) -> None:
         """Find the bad rows by halves if they end the transaction, or fail its COMMIT, as deferred foreign keys do."""

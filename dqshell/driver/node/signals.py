@@ -3,10 +3,15 @@
 Python runs a handler between any two instructions, so its exception appears in the middle of the driver. The program
 must get that exception. It must also get the error that says what became of the statement. So we raise one exception
 that is an instance of both classes.
+
+SystemExit and the like only get the attributes of that error, so `except Error` does not catch them. Code that runs
+several statements for one call must therefore catch BaseException, and ask `verdict_of`. Otherwise the program would
+take the outcome of one statement for that of its call.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -51,24 +56,52 @@ def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
         with suppress(TypeError):  # its class can have no such subclass
             combined = _combine(raised, verdict)
     if combined is raised:
+        own_attributes = vars(without_outcome(raised))  # an earlier statement may have added its outcome
+        raised.__dict__ = {**own_attributes, "_own_attributes": own_attributes, "_verdict": verdict}
         _add_facts(raised, raised, verdict)
-    note = f"outcome of the statement: {verdict.outcome.value}"
-    vars(combined)["__notes__"] = [*getattr(raised, "__notes__", ()), note]
+    _add_note(combined, raised, verdict)
     return combined
 
 
-def without_outcome(error: Interrupted) -> BaseException:
-    """The exception that `with_outcome` has turned into this error."""
-    return getattr(error, "_raised", Cancelled("interrupted"))
+def verdict_of(error: BaseException) -> Error | None:
+    """The error that says what became of the statement: `error` itself, or the one whose attributes it was given."""
+    if isinstance(error, Error):
+        return error
+    return getattr(error, "_verdict", None)
 
 
-def without_statement(error: Error) -> BaseException:
+def is_interrupt(error: BaseException) -> bool:
+    """Whether this is an `Interrupted`, or has the attributes of one."""
+    return isinstance(verdict_of(error), Interrupted)
+
+
+def without_outcome(raised: BaseException) -> BaseException:
+    """The exception as it was before `with_outcome` got it."""
+    if isinstance(raised, Error):
+        return getattr(raised, "_raised", Cancelled("interrupted"))
+    # SystemExit and the like were not copied, so they lose the added attributes again.
+    raised.__dict__ = vars(raised).get("_own_attributes", vars(raised))
+    return raised
+
+
+def with_other_outcome(error: BaseException, change: Callable[[Error], Error]) -> BaseException:
+    """The exception with its verdict changed by this function. One that has no verdict stays as it is."""
+    verdict = verdict_of(error)
+    if verdict is None:
+        return error
+    changed = change(verdict)
+    if verdict is not error:
+        return with_outcome(error, changed)
+    raised = getattr(changed, "_raised", None)
+    if raised is not None:
+        _add_note(changed, raised, changed)
+    return changed
+
+
+def without_statement(error: BaseException) -> BaseException:
     """The interrupt that `error` reports, without the outcome of a statement that the program does not know about."""
     plain = Interrupted("interrupted")
-    raised = getattr(error, "_raised", None)
-    if raised is None:
-        return plain
-    return _combine(raised, plain).with_traceback(error.__traceback__)
+    return with_outcome(without_outcome(error), plain).with_traceback(error.__traceback__)
 
 
 def _combine(raised: BaseException, verdict: Error) -> BaseException:
@@ -100,3 +133,9 @@ def _add_facts(exception: BaseException, raised: BaseException, verdict: Error) 
     facts = {name: getattr(verdict, name) for name in ("outcome", "message", "advice", "node", "statement", "stays")}
     facts |= vars(verdict)
     vars(exception).update({name: fact for name, fact in facts.items() if not hasattr(raised, name)})
+
+
+def _add_note(exception: BaseException, raised: BaseException, verdict: Error) -> None:
+    """Let a traceback show the outcome."""
+    note = f"outcome of the statement: {verdict.outcome.value}"
+    vars(exception)["__notes__"] = [*getattr(raised, "__notes__", ()), note]

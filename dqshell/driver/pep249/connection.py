@@ -25,6 +25,7 @@ from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, sta
 from ...system.log import Logger
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
+from ..node.signals import verdict_of
 from ..quirks.releases import LOSES_RETURNING
 from ..routing.reply import Result
 from ..sessions.foreign_keys import ignored_pragma, turns_on
@@ -407,8 +408,8 @@ class Cursor:
                 _, rows = connection.run(statement, may_begin=False)
                 for _ in rows.left if rows else ():
                     pass
-            except Error as error:
-                if not applied:
+            except BaseException as error:
+                if not applied or verdict_of(error) is None:
                     raise
                 raise after_changes(error, f"the first {counted(applied, 'statement')} of the script") from None
             if commits:

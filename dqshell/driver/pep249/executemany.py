@@ -28,6 +28,7 @@ from ...wording import counted
 from ..bulk.batch import most_rows
 from ..bulk.insert import Bulk
 from ..bulk.pack import Pack
+from ..node.signals import verdict_of, with_other_outcome
 from ..sessions.binding import bound
 from ..sessions.session import Session
 from ..sessions.transaction import Lock
@@ -76,8 +77,8 @@ class ManyRows:
                 self.flush()
             else:
                 self._load(rows)
-        except Error as error:
-            if is_part or not self.changed:
+        except BaseException as error:
+            if is_part or not self.changed or verdict_of(error) is None:
                 raise
             raise after_changes(error, f"{counted(self.changed, 'row')} changed") from None
 
@@ -194,8 +195,12 @@ class ManyRows:
             raise
 
 
-def after_changes(error: Error, applied: str) -> Error:
-    """The error of a call whose earlier part is applied. `applied` describes that part."""
+def after_changes(error: BaseException, applied: str) -> BaseException:
+    """The exception of a call whose earlier part is applied. `applied` describes that part."""
+    return with_other_outcome(error, lambda verdict: _partly_applied(verdict, applied))
+
+
+def _partly_applied(error: Error, applied: str) -> Error:
     if isinstance(error, NotApplied):  # which programs answer by running everything again
         error = error.converted(PartlyDone).amended(survives=False)
     if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from ...errors import Error, Interrupted
+from ...errors import Error
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK
-from ..node.signals import without_statement
+from ..node.signals import is_interrupt, without_statement
 from .transaction import Transaction
 
 
@@ -68,10 +68,12 @@ class Atomic:
         session = self._session
         try:
             self._send_rollback()
-        except Interrupted as error:
-            self._undo()
-            raise without_statement(error) from None
-        except Error:
+        except BaseException as error:
+            if is_interrupt(error):
+                self._undo()
+                raise without_statement(error) from None
+            if not isinstance(error, Error):
+                raise
             if self._savepoint and not self._writes:
                 return
             # The work of the block may still be there, and nobody must commit it.

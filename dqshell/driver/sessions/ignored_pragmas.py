@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ...errors import DatabaseError, Interrupted
+from ...errors import DatabaseError
 from ...sqltext.statement import Statement
-from ..node.signals import without_outcome
+from ..node.signals import is_interrupt, without_outcome
 from .session import Session
 
 _AUTO_VACUUM = {"none": 0, "0": 0, "full": 1, "1": 1, "incremental": 2, "2": 2}
@@ -22,10 +22,12 @@ def without_effect(session: Session, statement: Statement) -> str:
             if name == "auto_vacuum":
                 return _check_auto_vacuum(session, argument)
             return _check_name(session, name)
-    except Interrupted as error:  # its outcome is that of our query, and not that of the PRAGMA
-        raise without_outcome(error) from None
-    except DatabaseError:  # not the fault of the PRAGMA, which was run
-        return ""
+    except BaseException as error:
+        if is_interrupt(error):  # its outcome is that of our query, and not that of the PRAGMA
+            raise without_outcome(error) from None
+        if isinstance(error, DatabaseError):  # not the fault of the PRAGMA, which was run
+            return ""
+        raise
 
 
 def _check_auto_vacuum(session: Session, argument: str | None) -> str:

@@ -99,6 +99,18 @@ def test_an_interrupted_batch_is_counted_only_if_it_was_committed(sim, monkeypat
     assert (sim.rows, counts(bulk)) == (([1, 2], (2, 2, 0, 0)) if after == "COMMIT" else ([], (0, 0, 0, 0)))
 
 
+def test_a_committed_batch_is_also_counted_after_system_exit(sim, monkeypatch):
+    def leave(_counters, statement, _result):
+        if statement.sql == "COMMIT":
+            raise SystemExit
+
+    work = many(sim.session())
+    monkeypatch.setattr(Counters, "succeeded", leave)
+    error = failed_many(work, rows_of(*range(9)), SystemExit)
+    assert (error.outcome, error.partial.done, work.changed) == (Outcome.APPLIED, Facts(9), 9)
+    assert sim.rows == list(range(9))
+
+
 def test_ctrl_c_during_the_rollback_of_a_batch_leaves_no_transaction(sim):
     session = sim.session()
     sim.fail(INSERT, FULL)
