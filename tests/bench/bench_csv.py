@@ -6,6 +6,7 @@ ratios are taken run by run. The Go shell's only format is its own, and comes wh
 
 from __future__ import annotations
 
+import shutil
 import statistics
 import sys
 import tempfile
@@ -51,6 +52,8 @@ while True:
 
 
 def main() -> None:
+    if shutil.which(big.GO_SHELL) is None:
+        sys.exit("go-dqlite's shell is missing: apt-get install go-dqlite")
     rows = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
     with big.big_table(rows) as address, tempfile.TemporaryDirectory() as directory:
         drain = Path(directory, "drain.py")
