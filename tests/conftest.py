@@ -87,6 +87,7 @@ UNHURRIED_MS = 100
 @pytest.fixture(scope="session", autouse=True)
 def _no_state_of_whoever_runs_the_tests(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("HOME", str(tmp_path_factory.mktemp("home")))  # for the programs that tests start
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         patch.setattr("dqshell.system.directories.home", lambda: "/nowhere")
         patch.setattr("dqshell.config.settings.SYSTEM_FILE", "/nowhere/etc/dqshell/config.toml")
