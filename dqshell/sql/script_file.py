@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from io import BufferedReader
 from itertools import chain
-from select import select
+from select import POLLRDHUP, poll, select
 from typing import BinaryIO
 
 from ..errors import InterfaceError, reason_of
@@ -93,6 +93,20 @@ def has_ended(file: BinaryIO | Iterable[bytes]) -> bool:
         return isinstance(file, tuple)
     is_ready, _, _ = select([file], [], [], 0)  # type: ignore[type-var]
     return bool(is_ready) and not peek(1)
+
+
+def has_writer(file: BinaryIO | Iterable[bytes]) -> bool:
+    """Whether the input is a pipe or a socket that is still open at its other end. This reads nothing."""
+    try:
+        descriptor = file.fileno()  # type: ignore[union-attr]
+        mode = os.fstat(descriptor).st_mode
+    except (AttributeError, OSError):  # it is in memory
+        return False
+    if not (stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)):
+        return False
+    hang_ups = poll()
+    hang_ups.register(descriptor, POLLRDHUP)  # a pipe's POLLHUP is always reported
+    return not hang_ups.poll(0)
 
 
 def in_utf8(read: Callable[[], bytes]) -> Iterator[bytes]:

@@ -251,7 +251,7 @@ def test_sigterm_ends_the_whole_script_in_a_watch_as_ctrl_c_does(
             assert session.run("SELECT a FROM t").fetchall() == [(1,)]
 
 
-WATCH = ".watch 0.1 SELECT 'begun'"
+WATCH = ".watch 100 SELECT 'begun'"
 
 
 @pytest.mark.parametrize(
@@ -288,6 +288,29 @@ def test_after_a_watch_the_input_that_arrives_later_decides(
         running.say(later)
         done = running.finish()
     assert (done.code, "ran" in done.stdout) == (code, False), done
+
+
+@pytest.mark.parametrize("way", ["piped", "nested", "piped after a nested script", "before the pipe"])
+def test_ctrl_c_in_a_watch_commits_no_transaction_whose_input_it_may_have_cut_off(
+    way: str, cluster: Sandbox, database: str, tmp_path: Path
+) -> None:
+    """The same Ctrl-C ends the program that writes to the pipe."""
+    script = f"CREATE TABLE t (a);\n{WATCH}\n"
+    (tmp_path / "script").write_text(script)
+    arguments, piped = {
+        "piped": ([], script),
+        "nested": ([], f".read {tmp_path}/script\n"),
+        "piped after a nested script": ([], f".read /dev/null\n{script}"),
+        "before the pipe": (["-e", script, "--read", "-"], ""),
+    }[way]
+    with Running("-s", cluster.addresses[0], database, "--transaction", *arguments) as running:
+        running.say(piped)
+        assert running.stdout.readline()
+        running.interrupt(signal.SIGINT)
+        done = running.finish()
+    assert (done.code, done.first) == (130, Facts("interrupted")), done
+    with Session(cluster.addresses, database) as session:
+        assert session.run("SELECT name FROM sqlite_schema").fetchall() == []
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])

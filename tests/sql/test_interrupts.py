@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+import os
 import re
+from contextlib import suppress
 from itertools import count
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 from unittest.mock import Mock
 
 import pytest
 
+from dqshell.commands.framework.call import Quit
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.bulk.insert import MAX_BATCH_ROWS
 from dqshell.errors import Cancelled, ExitCode, Interrupted
 from dqshell.output.progress import ProgressLine
+from dqshell.system import interrupts
 from tests.facts import Facts
-from tests.interrupt import Interrupt
+from tests.interrupt import Interrupt, listening
 from tests.memory import Shell, console
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
     from dqshell.sandbox.local import Sandbox
@@ -139,3 +145,53 @@ def test_an_interrupt_of_our_own_queries_stops_the_script(cluster: Sandbox, data
             errors = shell.errors
             assert shell.interpreter.failures.interrupted, (moment, errors)
             assert not went_on, (moment, errors)
+
+
+@pytest.fixture
+def _ctrl_c_between_rounds(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Ends each `.watch` in its first pause."""
+
+    def press(_seconds: float) -> None:
+        interrupts.note()
+        interrupts.raise_if_interrupted()
+
+    monkeypatch.setattr("dqshell.commands.prompt.watching.clock", SimpleNamespace(sleep=press))
+    with listening():
+        yield
+
+
+@pytest.mark.usefixtures("_ctrl_c_between_rounds")
+def test_at_the_prompt_only_quit_follows_a_watch_in_a_script(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+    script = tmp_path / "script"
+    with Session(cluster.addresses, database, create=True) as session:
+        shell = Shell(Interpreter(session, console()))
+        script.write_text(".watch 1 SELECT 1\n.print ran\n")
+        assert "ran" not in shell.run(f".read {script}\n")
+        assert shell.errors == Facts("interrupted", "not run")
+        script.write_text(".watch 1 SELECT 1\n.quit\n")
+        with pytest.raises(Quit):
+            shell.run(f".read {script}\n")
+
+
+@pytest.mark.usefixtures("_ctrl_c_between_rounds")
+@pytest.mark.parametrize("end", ["the pipe is closed", ".quit"])
+def test_ctrl_c_in_a_watch_commits_a_transaction_whose_input_was_complete(
+    end: str, cluster: Sandbox, database: str
+) -> None:
+    reading, writing = os.pipe()
+    with (
+        Session(cluster.addresses, database, create=True) as session,
+        open(reading, "rb") as pipe,
+        open(writing, "wb", buffering=0) as writer,
+    ):
+        writer.write(b"CREATE TABLE t (a);\n.watch 1 SELECT 1\n")
+        if end == ".quit":
+            writer.write(b".quit\n")
+        else:
+            writer.close()
+        interpreter = Interpreter(session, console(), in_script=True, one_transaction=True)
+        with suppress(Quit):
+            interpreter.run_lines(pipe)
+        assert interpreter.finish() == ExitCode.OK
+    with Session(cluster.addresses, database) as other:
+        assert other.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
