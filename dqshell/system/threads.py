@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
 from select import POLLIN
@@ -15,9 +16,15 @@ from . import clock
 
 def start_thread(function: Callable[..., object], arguments: tuple[Any, ...], daemon: bool = True) -> None:
     """Run the function in a new thread. Raises OperationalError if the system has no threads left."""
+    earlier = sys.exc_info()[1]
     try:
         Thread(target=function, args=arguments, daemon=daemon).start()
-    except RuntimeError:
+    except (RuntimeError, KeyError) as error:
+        # If a signal handler raises in there, threading's cleanup can fail, and hide that exception behind its own.
+        if error.__context__ is not None and error.__context__ is not earlier:
+            raise error.__context__ from None
+        if isinstance(error, KeyError):
+            raise
         raise OperationalError(
             "the system allows no more threads", advice="Raise the limit of processes (ulimit -u), or end some."
         ) from None

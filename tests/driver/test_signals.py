@@ -6,7 +6,7 @@ import pickle
 import signal
 from contextlib import ExitStack, closing, contextmanager
 from itertools import count
-from threading import current_thread, main_thread
+from threading import Lock, Thread, current_thread, main_thread
 
 import pytest
 import sqlalchemy as sa
@@ -17,6 +17,7 @@ from dqshell.driver.sessions.ignored_pragmas import without_effect
 from dqshell.driver.transport import stream
 from dqshell.errors import Abandoned, Interrupted, Outcome, ReadCutOff
 from dqshell.sqltext.statement import Statement
+from dqshell.system.threads import start_thread
 
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT i FROM n"
 
@@ -194,7 +195,9 @@ def test_a_call_of_several_statements_has_the_outcome_of_the_whole_call(program,
                 has_changed = referee.execute(changes).fetchall() != before
                 truth = Outcome.APPLIED if has_changed else Outcome.NOT_APPLIED
                 assert error.outcome in (truth, Outcome.UNKNOWN), moment
-                assert error.__notes__ == [f"outcome of the statement: {error.outcome.value}"], moment
+                [note] = error.__notes__
+                assert note.startswith(f"outcome of the statement: {error.outcome.value}"), moment
+                assert ("done before" in note) == (has_changed and error.stays), moment
     assert moment > 1
 
 
@@ -217,3 +220,32 @@ def test_an_exception_that_is_raised_again_gets_the_new_outcome():
     assert with_outcome(leave, Abandoned("interrupted")) is leave
     copy = pickle.loads(pickle.dumps(leave))
     assert (copy.code, copy.outcome, len(copy.__notes__)) == (3, Outcome.UNKNOWN, 1)
+
+
+@pytest.mark.parametrize("kind", [TooLate, ValueError])
+def test_executemany_does_not_take_it_for_a_bad_row(program, kind):
+    class Row(tuple):
+        def __len__(self):
+            if not signals:
+                signals.append(signal.SIGUSR1)
+                signal.raise_signal(signal.SIGUSR1)
+            return 1
+
+    signals = []
+    program.autocommit = True
+    with signalled(kind, "close"):
+        program.executemany("INSERT INTO t VALUES (?)", [Row([1])] * 9)
+    assert program.execute("SELECT a FROM t").fetchall() == []
+
+
+def test_it_is_not_taken_for_a_lack_of_threads(monkeypatch):
+    def start(_thread):
+        """As if the signal came just when Condition.wait has released its lock."""
+        lock = Lock()
+        with lock:
+            lock.release()
+            raise TooLate
+
+    monkeypatch.setattr(Thread, "start", start)
+    with pytest.raises(TooLate):
+        start_thread(print, ())

@@ -7,7 +7,8 @@ import time
 
 import pytest
 
-from dqshell.system.threads import Inbox
+from dqshell.errors import OperationalError
+from dqshell.system.threads import Inbox, start_thread
 
 
 def test_who_waits_is_woken_and_takes_the_item() -> None:
@@ -43,3 +44,15 @@ def test_a_long_wait_is_cut_and_lasts_as_long_all_the_same() -> None:
     assert 1.2 <= time.monotonic() - begun < 60.0
     threading.Timer(0.7, inbox.put, ["late"]).start()
     assert inbox.take(60.0) == "late"
+
+
+def test_a_lack_of_threads_is_reported_also_while_another_error_is_handled(monkeypatch: pytest.MonkeyPatch) -> None:
+    def start(_thread: threading.Thread) -> None:
+        raise RuntimeError("can't start new thread")
+
+    monkeypatch.setattr(threading.Thread, "start", start)
+    try:
+        int("no number")
+    except ValueError:
+        with pytest.raises(OperationalError, match="no more threads"):
+            start_thread(print, ())

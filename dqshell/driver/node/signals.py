@@ -138,4 +138,6 @@ def _add_facts(exception: BaseException, raised: BaseException, verdict: Error) 
 def _add_note(exception: BaseException, raised: BaseException, verdict: Error) -> None:
     """Let a traceback show the outcome."""
     note = f"outcome of the statement: {verdict.outcome.value}"
+    if verdict.partial is not None:  # "applied" alone would claim all of it
+        note += f" ({verdict.message})"
     vars(exception)["__notes__"] = [*getattr(raised, "__notes__", ()), note]

@@ -28,7 +28,7 @@ from ...wording import counted
 from ..bulk.batch import most_rows
 from ..bulk.insert import Bulk
 from ..bulk.pack import Pack
-from ..node.signals import verdict_of, with_other_outcome
+from ..node.signals import is_from_handler, verdict_of, with_other_outcome
 from ..sessions.binding import bound
 from ..sessions.session import Session
 from ..sessions.transaction import Lock
@@ -145,7 +145,9 @@ class ManyRows:
             self._send()
             try:
                 self._taken = self._values(chunk)
-            except Exception:
+            except Exception as error:
+                if is_from_handler(error):
+                    raise
                 self._take(iter(chunk))  # up to the bad one
 
     def _values(self, rows: list[Any]) -> list[Value]:
