@@ -71,6 +71,11 @@ class Cluster(LxdMembers):
     def is_green(self):
         return self.dqshell("health").code == 0
 
+    def can_lose_a_member(self):
+        """Green is not enough: beside two members, LXD keeps one voter, and promotes the others only later."""
+        done = self.dqshell("health")
+        return done.code == 0 and "3 voters" in done.stdout and "another list of members" not in done.stdout
+
 
 @pytest.fixture
 def members(tmp_path, free_port):
@@ -83,7 +88,7 @@ def members(tmp_path, free_port):
         first.lxc("cluster", "enable", "m1")
         for number in (2, 3):
             members.join(number, first)
-        wait_until(members.is_green, "LXD is not green")
+        wait_until(members.can_lose_a_member, "LXD is not green")
         yield members
     finally:
         members.kill_all()
@@ -107,7 +112,7 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     wait_until(lambda: "from the others" in members.dqshell("health").stdout, "no cure for the damage")
     members.follow(members.problem("from the others").removesuffix(" && systemctl restart lxd --no-block"))
     first = members.start(1)
-    wait_until(members.is_green, "it is no voter again")
+    wait_until(members.can_lose_a_member, "it is no voter again")
 
     members.kill(3)
     assert "Start it: systemctl restart lxd --no-block" in members.problem("of this machine", on=3)
