@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 HERE = Path(__file__).parent
+_REAL_HOME = os.path.expanduser("~")  # before the tests replace it; Go has its cache there
+_BUILD_SECONDS = 200  # without that cache, on a busy machine
 GO_DQLITE = Path("/usr/share/gocode/src/github.com/canonical/go-dqlite")
 HOSTS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
 
@@ -45,12 +47,12 @@ class Member(NamedTuple):
         _succeed(words, env, input)
 
 
-def _succeed(words: Sequence[str], env: dict[str, str], input: str = "") -> None:
+def _succeed(words: Sequence[str], env: dict[str, str], input: str = "", seconds: float = 60) -> None:
     """Run a program of others. What fails before dqshell comes into play is the machine's fault: nothing is tested."""
     try:
-        done = subprocess.run(words, input=input, env=env, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run(words, input=input, env=env, capture_output=True, text=True, timeout=seconds, check=False)
     except subprocess.TimeoutExpired:
-        pytest.skip(f"this machine cannot do it: '{' '.join(words)}' took longer than 60 s")
+        pytest.skip(f"this machine cannot do it: '{' '.join(words)}' took longer than {seconds:g} s")
     if done.returncode != 0:
         pytest.skip(f"this machine cannot do it: '{' '.join(words)}' failed: {_last_words(done.stderr)}")
 
@@ -201,5 +203,5 @@ def go_cluster(go_node: GoNode, tmp_path_factory: pytest.TempPathFactory) -> Ite
 def _build(home: Path) -> str:
     program = str(home / "node")
     env = {**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "CGO_LDFLAGS_ALLOW": "-Wl,-z,now"}
-    _succeed(["go", "build", "-o", program, str(HERE / "node.go")], env)
+    _succeed(["go", "build", "-o", program, str(HERE / "node.go")], env | {"HOME": _REAL_HOME}, seconds=_BUILD_SECONDS)
     return program
