@@ -70,7 +70,8 @@ class Failover:
     """Moves the leadership at the request with this number. With LOST_REQUEST the connection ends in its place, and
     with LOST_ANSWER after the node has answered. It also counts the requests.
 
-    `was_applied`: the lost answer was a success. A write may first be refused, and tell the size of the database.
+    `was_applied`: the lost answer was a success, and left no transaction open. A write may first be refused, and tell
+    the size of the database. One that may be large runs in a transaction, which only the next request commits.
     """
 
     def __init__(self, cluster: Sandbox, kind: str = FAILOVER, number: int = _NEVER) -> None:
@@ -94,7 +95,9 @@ class Failover:
             if self._kind == LOST_ANSWER:
                 sent = send(stream, data, timeout)
                 select.select([stream._socket], [], [], _ANSWER_SECONDS)
-                self.was_applied = stream._socket.recv(_HEADER_BYTES, socket.MSG_PEEK)[_TYPE_OFFSET] != FAILURE
+                has_succeeded = stream._socket.recv(_HEADER_BYTES, socket.MSG_PEEK)[_TYPE_OFFSET] != FAILURE
+                stays_open = b"BEGIN IMMEDIATE;" in bytes(data) and b"COMMIT" not in bytes(data)
+                self.was_applied = has_succeeded and not stays_open
             if self._kind != FAILOVER:
                 ended, peer = socket.socketpair()
                 with ended, peer:
