@@ -23,19 +23,17 @@ if TYPE_CHECKING:
 ROOT = Path(__file__).parents[2]
 
 OWNER = """
-import sys
+import os, select, signal, sys
 from dqshell.sandbox.local import Sandbox
 
 port, latency_ms, *launcher = sys.argv[1:]
 sandbox = Sandbox.private(port=int(port), latency_ms=int(latency_ms), launcher=launcher)
 sandbox.pause(2)
+# A handler is ready at any moment, while `except KeyboardInterrupt` would miss a Ctrl-C that follows its print.
+signal.signal(signal.SIGINT, lambda *_: os.write(1, b"interrupted"))
 print(f"<{sandbox.directory}>", flush=True)
-while True:
-    try:
-        sys.stdin.readline()
-        break
-    except KeyboardInterrupt:
-        print("interrupted", flush=True)
+while not select.select([sys.stdin], [], [], 0.1)[0]:  # a signal just before a wait does not end that wait
+    pass
 """
 
 
