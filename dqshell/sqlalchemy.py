@@ -15,11 +15,9 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQ
 from sqlalchemy.exc import ArgumentError
 
 from . import driver
-from .driver.node.signals import verdict_of
-from .driver.pep249.executemany import after_changes
+from .driver.pep249.executemany import after_changes, applied_rows
 from .driver.sessions.exactly_once.token import TABLE
 from .errors import Error
-from .wording import counted
 
 if TYPE_CHECKING:
     from sqlalchemy.engine.interfaces import IsolationLevel
@@ -110,14 +108,16 @@ class Dialect(SQLiteDialect):
         return [name for name in names if name != TABLE or sqlite_include_internal]
 
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
+        is_one_of_many = context is not None and context.executemany
         try:
             cursor.execute(statement, parameters)
         except BaseException as error:
-            if context is None or not context.applied or verdict_of(error) is None:
+            applied = applied_rows(error, context.applied) if is_one_of_many else ""
+            if not applied:
                 raise
-            raise after_changes(error, f"{counted(context.applied, 'row')} changed") from None
+            raise after_changes(error, applied) from None
         # Outside a transaction, these rows are committed, so the error of a later statement must report them.
-        if context is not None and context.executemany and not cursor.connection.in_transaction:
+        if is_one_of_many and not cursor.connection.in_transaction:
             context.applied += cursor.rowcount
 
     def do_commit(self, dbapi_connection: Any) -> None:

@@ -14,6 +14,7 @@ import sqlalchemy as sa
 from dqshell import driver
 from dqshell.driver.node.signals import with_outcome
 from dqshell.driver.sessions.ignored_pragmas import without_effect
+from dqshell.driver.sessions.state import State
 from dqshell.driver.transport import stream
 from dqshell.errors import Abandoned, Interrupted, Outcome, ReadCutOff
 from dqshell.sqltext.statement import Statement
@@ -54,16 +55,16 @@ def signalled(kind, method="receive_into"):
 
 
 @contextmanager
-def signalled_before_send(kind, sends):
-    """A real signal arrives after the driver has sent this many times. Yields a list that gets the exception."""
-    original = stream.Stream.send
+def signalled_before_call(kind, owner, method, calls):
+    """A real signal arrives at this method, after this many calls of it. Yields a list that gets the exception."""
+    original = getattr(owner, method)
     numbers = count()
 
     def handler(*_):
         raise kind
 
-    def send(*arguments):
-        if current_thread() is main_thread() and next(numbers) == sends:
+    def call(*arguments):
+        if current_thread() is main_thread() and next(numbers) == calls:
             signal.raise_signal(signal.SIGUSR1)
         return original(*arguments)
 
@@ -71,7 +72,7 @@ def signalled_before_send(kind, sends):
     before = signal.signal(signal.SIGUSR1, handler)
     try:
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(stream.Stream, "send", send)
+            patch.setattr(owner, method, call)
             yield caught
     except kind as error:
         caught.append(error)
@@ -185,7 +186,7 @@ def test_a_call_of_several_statements_has_the_outcome_of_the_whole_call(program,
     with closing(driver.connect(program.session.addresses, program.session.database, autocommit=True)) as referee:
         for moment in count():
             before = referee.execute(changes).fetchall()
-            with signalled_before_send(kind, moment) as caught:
+            with signalled_before_call(kind, stream.Stream, "send", moment) as caught:
                 work(program)
             if not caught:
                 break
@@ -199,6 +200,57 @@ def test_a_call_of_several_statements_has_the_outcome_of_the_whole_call(program,
                 assert note.startswith(f"outcome of the statement: {error.outcome.value}"), moment
                 assert ("done before" in note) == (has_changed and error.stays), moment
     assert moment > 1
+
+
+def signalled_after_statement(kind, statements):
+    """A real signal arrives when the next statement after this many has just succeeded."""
+    return signalled_before_call(kind, State, "follow_members", statements)
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+@pytest.mark.parametrize(
+    ("work", "statements", "done", "rows"),
+    [
+        (insert_by_script, 0, "the first 1 statement of the script", [(1,)]),
+        (insert_by_script, 1, "the first 1 statement of the script", [(1,)]),
+        (insert_by_script, 2, "the first 3 statements of the script", [(1,), (3,)]),
+        (insert_one_by_one, 0, "the rows of this statement", [(1,)]),
+        (insert_one_by_one, 1, "1 row changed, and the rows of this statement", [(1,), (2,)]),
+    ],
+)
+def test_a_signal_just_after_a_commit_names_the_applied_part(program, work, statements, done, rows, kind):
+    program.autocommit = True
+    with signalled_after_statement(kind, statements) as caught:
+        work(program)
+    [error] = caught
+    assert program.execute("SELECT a FROM t").fetchall() == rows
+    assert (error.outcome, error.stays) == (Outcome.APPLIED, True)
+    assert f"done before: {done})" in error.__notes__[-1]
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+def test_the_commit_before_a_script_is_not_taken_for_the_script(program, kind):
+    program.execute("INSERT INTO t VALUES (0)")
+    with signalled_after_statement(kind, 0) as caught:
+        insert_by_script(program)
+    [error] = caught
+    assert program.execute("SELECT a FROM t").fetchall() == [(0,)]
+    assert "done before: only the commit that precedes the script" in error.__notes__[-1]
+
+
+@pytest.mark.parametrize(("values", "rows"), [([1], [(1,)]), ([1, 2, 3], [(1,), (2,)])])
+def test_sqlalchemy_does_not_take_its_first_batch_for_all_rows(program, values, rows):
+    if not program.has_returning:
+        pytest.skip("this server cannot return the rows that it changes")
+    url = f"dqlite://{program.session.addresses[0]}/{program.session.database}"
+    engine = sa.create_engine(url, isolation_level="AUTOCOMMIT", insertmanyvalues_page_size=2)
+    table = sa.Table("t", sa.MetaData(), sa.Column("a", sa.Integer))
+    with engine.connect() as connection, signalled_after_statement(KeyboardInterrupt, 0) as caught:
+        connection.execute(table.insert().returning(table.c.a), [{"a": value} for value in values])
+    engine.dispose()
+    [error] = caught
+    assert program.execute("SELECT a FROM t").fetchall() == rows
+    assert (error.outcome, error.stays) == (Outcome.APPLIED, len(rows) < len(values))
 
 
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])

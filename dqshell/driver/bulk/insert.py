@@ -14,15 +14,13 @@ from ...errors import (
     Effect,
     Error,
     IntegrityError,
-    Interrupted,
-    Outcome,
     OutcomeUnknown,
     ProgrammingError,
     ReadCutOff,
     TransactionLost,
 )
 from ...system.log import Logger
-from ..node.signals import verdict_of, without_statement
+from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
 from .batch import BadRow, Batch, InsertStatement, Rejected, Row
@@ -194,8 +192,7 @@ class Bulk:
                 raise
             self._commit_halves(packs, bad.error)
         except BaseException as error:
-            verdict = verdict_of(error)
-            if not (isinstance(verdict, Interrupted) and verdict.outcome is Outcome.APPLIED):
+            if not came_after_commit(error):
                 raise
             self._account_for(batch)
             raise without_statement(error) from None

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from ...errors import Cancelled, Error, Interrupted
+from ...errors import Cancelled, Error, Interrupted, Outcome
 
 
 def is_from_handler(error: BaseException) -> bool:
@@ -73,6 +73,12 @@ def verdict_of(error: BaseException) -> Error | None:
 def is_interrupt(error: BaseException) -> bool:
     """Whether this is an `Interrupted`, or has the attributes of one."""
     return isinstance(verdict_of(error), Interrupted)
+
+
+def came_after_commit(error: BaseException) -> bool:
+    """Whether this is an interrupt that came when its statement was already applied."""
+    verdict = verdict_of(error)
+    return isinstance(verdict, Interrupted) and verdict.outcome is Outcome.APPLIED
 
 
 def without_outcome(raised: BaseException) -> BaseException:

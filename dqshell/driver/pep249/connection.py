@@ -25,7 +25,7 @@ from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, sta
 from ...system.log import Logger
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
-from ..node.signals import verdict_of
+from ..node.signals import came_after_commit, verdict_of
 from ..quirks.releases import LOSES_RETURNING
 from ..routing.reply import Result
 from ..sessions.foreign_keys import ignored_pragma, turns_on
@@ -399,8 +399,13 @@ class Cursor:
         """
         self._begin()
         connection = self.connection
-        if not connection.autocommit:
-            connection.commit()
+        try:
+            if not connection.autocommit:
+                connection.commit()
+        except BaseException as error:
+            if not came_after_commit(error):
+                raise
+            raise after_changes(error, "only the commit that precedes the script") from None
         applied = 0
         for number, statement in enumerate(statements(script), 1):
             commits = connection.session.transaction.would_commit(statement)
@@ -409,6 +414,8 @@ class Cursor:
                 for _ in rows.left if rows else ():
                     pass
             except BaseException as error:
+                if came_after_commit(error):
+                    applied = number
                 if not applied or verdict_of(error) is None:
                     raise
                 raise after_changes(error, f"the first {counted(applied, 'statement')} of the script") from None

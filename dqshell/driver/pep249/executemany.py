@@ -28,7 +28,7 @@ from ...wording import counted
 from ..bulk.batch import most_rows
 from ..bulk.insert import Bulk
 from ..bulk.pack import Pack
-from ..node.signals import is_from_handler, verdict_of, with_other_outcome
+from ..node.signals import came_after_commit, is_from_handler, verdict_of, with_other_outcome
 from ..sessions.binding import bound
 from ..sessions.session import Session
 from ..sessions.transaction import Lock
@@ -78,9 +78,10 @@ class ManyRows:
             else:
                 self._load(rows)
         except BaseException as error:
-            if is_part or not self.changed or verdict_of(error) is None:
+            applied = applied_rows(error, self.changed)
+            if is_part or not applied:
                 raise
-            raise after_changes(error, f"{counted(self.changed, 'row')} changed") from None
+            raise after_changes(error, applied) from None
 
     def _load(self, rows: Iterable[Any]) -> None:
         """Apply the rows outside of a transaction, on whichever node leads."""
@@ -195,6 +196,19 @@ class ManyRows:
         except BaseException as error:
             self._failure = error
             raise
+
+
+def applied_rows(error: BaseException, changed: int) -> str:
+    """Describe what a call has applied, if it had `changed` rows before the statement that `error` has stopped.
+
+    Returns "" if that is nothing, or if the error has no outcome.
+    """
+    if verdict_of(error) is None:
+        return ""
+    parts = [f"{counted(changed, 'row')} changed"] if changed else []
+    if came_after_commit(error):  # its result was not returned, so its rows are not counted
+        parts.append("the rows of this statement")
+    return ", and ".join(parts)
 
 
 def after_changes(error: BaseException, applied: str) -> BaseException:
