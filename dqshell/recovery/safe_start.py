@@ -62,7 +62,7 @@ def _about_an_old_majority(inspection: Inspection, view: View) -> str:
     """The former members of a recovered node may be about to elect a leader."""
     assert inspection.member is not None
     down = [inspection.member.address, *view.absent(view.voters).down]
-    running = [node.address for node in view.voters if node.address not in down]
+    running = [node.address for node in view.voters if node.address not in down and _may_vote(node)]
     if not running or len(running) < view.quorum:
         return ""
     return (
@@ -70,6 +70,11 @@ def _about_an_old_majority(inspection: Inspection, view: View) -> str:
         "two clusters. Keep this node stopped, because that leader would crash it or overwrite its data. When they "
         "have a leader, or are stopped, run this check here again."
     )
+
+
+def _may_vote(node: Node) -> bool:
+    """A node votes only if its own list has it as a voter. If it has not told its list, we must assume so."""
+    return not node.members or any(member.id == node.id and member.role == VOTER for member in node.members)
 
 
 def _about_former_members(inspection: Inspection, view: View, ask: Ask) -> str:

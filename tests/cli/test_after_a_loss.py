@@ -161,6 +161,33 @@ def test_two_clusters_are_recognised_while_the_recovered_node_runs(split: Sandbo
     assert "two clusters" not in within("-s", first, "health", "--directory", split.nodes[0].home).stdout
 
 
+def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(3, UNHURRIED_MS)
+    stale, stand_by, voter = cluster.addresses
+    write(cluster.addresses, "old")
+    wait_for_row(cluster, 1)
+    if leader_of(cluster) != 3:
+        assert run(cluster, "transfer", "--yes", voter).code == 0
+    cluster.kill(1)
+    for address, role in (stale, "spare"), (stand_by, "stand-by"):
+        assert within("-s", voter, "assign", address, role, "--yes", "--force").code == 0
+    write([voter], "alone")
+    words = ["shop", "SELECT a FROM t", "--directory", cluster.nodes[1].home]
+    wait_until(lambda: "alone" in within(*words).stdout, "the stand-by does not learn its role")
+    cluster.kill(3)
+    cluster.start(1)
+    wait_until(lambda: named_leader(stand_by) == "", "it names a leader")
+
+    said = run(cluster, "health", "--wait", "0", "--directory", cluster.nodes[2].home).stdout
+    assert said == Facts("only voter by its files")
+    assert ("two clusters" in said, "start only this node" in said) == (False, True), said
+    cluster.start(3)
+    write(cluster.addresses, "back")
+    assert run(cluster, "assign", stale, "voter", "--yes", "--force").code == 0
+    assert run(cluster, "transfer", "--yes", stale).code == 0
+    assert rows(stale) == ["old", "alone", "back"]
+
+
 def test_a_drained_voter_that_stays_off_is_named_and_removed(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(3, UNHURRIED_MS)
     node = cluster.nodes[leader_of(cluster) % 3]
