@@ -95,17 +95,21 @@ def has_ended(file: BinaryIO | Iterable[bytes]) -> bool:
     return bool(is_ready) and not peek(1)
 
 
-def has_writer(file: BinaryIO | Iterable[bytes]) -> bool:
-    """Whether the input is a pipe or a socket that is still open at its other end. This reads nothing."""
+def is_piped(file: BinaryIO | Iterable[bytes]) -> bool:
+    """Whether the input is a pipe or a socket."""
     try:
-        descriptor = file.fileno()  # type: ignore[union-attr]
-        mode = os.fstat(descriptor).st_mode
+        mode = os.fstat(file.fileno()).st_mode  # type: ignore[union-attr]
     except (AttributeError, OSError):  # it is in memory
         return False
-    if not (stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)):
+    return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)
+
+
+def has_writer(file: BinaryIO | Iterable[bytes]) -> bool:
+    """Whether the input is a pipe or a socket that is still open at its other end. This reads nothing."""
+    if not is_piped(file):
         return False
     hang_ups = poll()
-    hang_ups.register(descriptor, POLLRDHUP)  # a pipe's POLLHUP is always reported
+    hang_ups.register(file, POLLRDHUP)  # type: ignore[arg-type]  # a pipe's POLLHUP is always reported
     return not hang_ups.poll(0)
 
 

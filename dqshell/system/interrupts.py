@@ -16,7 +16,7 @@ The effect of an interrupt depends on what the program is doing:
     a change of the cluster            an error that tells which steps were done
     an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
     a pager or another program runs    nothing: it got the signal, too. A paste stops there
-    a command watches                  it ends. If more of a script than .quit follows: Interrupted
+    a command watches                  it ends. If a script goes on with anything but .quit: Interrupted
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line
     the program starts                 it ends with exit code 130

@@ -168,6 +168,13 @@ def test_at_the_prompt_only_quit_follows_a_watch_in_a_script(cluster: Sandbox, d
         script.write_text(".watch 1 SELECT 1\n.print ran\n")
         assert "ran" not in shell.run(f".read {script}\n")
         assert shell.errors == Facts("interrupted", "not run")
+        script.write_text(".bail off\n.watch 1 SELECT 1\n.quit abc\n.print ran\n")
+        assert "ran" not in shell.run(f".read {script}\n")
+        assert shell.errors == Facts("not an exit code", "interrupted", "not run")
+        script.write_text(".watch 1 SELECT 1\n")
+        shell.run(f".read {script}\n")
+        assert not shell.errors.strip()
+        assert shell.run(".print typed\n") == "typed\n"
         script.write_text(".watch 1 SELECT 1\n.quit\n")
         with pytest.raises(Quit):
             shell.run(f".read {script}\n")
@@ -195,3 +202,19 @@ def test_ctrl_c_in_a_watch_commits_a_transaction_whose_input_was_complete(
         assert interpreter.finish() == ExitCode.OK
     with Session(cluster.addresses, database) as other:
         assert other.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
+
+
+@pytest.mark.usefixtures("_ctrl_c_between_rounds")
+@pytest.mark.parametrize(("text", "tables"), [("", [("t",)]), (".quit\n", [("t",)]), ("SELECT 2;\n", [])])
+def test_after_a_watch_the_next_file_decides_about_the_transaction(
+    text: str, tables: list[tuple[str]], cluster: Sandbox, database: str, tmp_path: Path
+) -> None:
+    (tmp_path / "script").write_text(text)
+    with Session(cluster.addresses, database, create=True) as session:
+        interpreter = Interpreter(session, console(), in_script=True, one_transaction=True)
+        assert interpreter.run("CREATE TABLE t (a);\n.watch 1 SELECT 1")
+        with suppress(Quit):
+            interpreter.run_file(str(tmp_path / "script"))
+        assert interpreter.finish() == (ExitCode.OK if tables else ExitCode.INTERRUPTED)
+    with Session(cluster.addresses, database) as other:
+        assert other.run("SELECT name FROM sqlite_schema").fetchall() == tables

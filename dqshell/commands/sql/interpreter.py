@@ -27,7 +27,7 @@ from ...sql.executor import Executor, check_reads
 from ...sql.failures import Failures, Position
 from ...sql.resuming.upcoming import Source
 from ...sql.script import DotCommand, Item
-from ...sql.script_file import has_ended, has_writer, open_script, readable
+from ...sql.script_file import has_ended, has_writer, is_piped, open_script, readable
 from ...sql.unsent import not_run
 from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement
@@ -172,7 +172,7 @@ class Interpreter:
         """Run a script of any length. `name` is shown before line numbers. Otherwise as `run`."""
         if self._depth == _MAX_SCRIPT_DEPTH:
             raise InterfaceError(f"{name}: scripts are nested more than {_MAX_SCRIPT_DEPTH} deep")
-        if self._held_interrupt is not None and self._one_transaction is not None:
+        if self._held_interrupt is not None and self._one_transaction is not None and is_piped(lines):
             return self._report_failure(*self._held_interrupt)  # see `_may_be_cut_off`
         self._depth += 1
         outer = self._input, self.script
@@ -182,6 +182,8 @@ class Interpreter:
         finally:
             self._input, self.script = outer
             self._depth -= 1
+            if not self.reads_script:  # back at the prompt, it must not hit what the user types next
+                self._held_interrupt = None
 
     def _read_with_progress(self, lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
         """The pieces of a script (see `pieces`). Shows progress on a terminal."""
@@ -286,23 +288,21 @@ class Interpreter:
             known_place = None if self.position.place is None else place
             goes_on = self._fail_or_hold(self._interrupt_error(), known_place, behind)
         if goes_on and times_interrupted() != interrupts:
-            return self._stop_behind(item, behind, may_be_cut_off)
+            return self._stop_behind(item, may_be_cut_off)
         return goes_on
 
-    def _stop_behind(self, item: Item, behind: Sequence[Item], may_be_cut_off: bool) -> bool:
+    def _stop_behind(self, item: Item, may_be_cut_off: bool) -> bool:
         """Ctrl-C has ended a `.watch` or a pager, as it should. Stop what follows. Returns whether to go on."""
         if self._in_script and not isinstance(item, DotCommand):
             return True  # it was meant for the program that got the result
         self.failures.interrupted = True
         if not self.reads_script:
             return False
-        if not self._in_script and behind and self._quits(behind[0]):
-            return True  # the prompt holds no interrupt, because it would hit what the user types next
         error = Interrupted("interrupted; the rest of the script was not run")
-        if self._in_script and not may_be_cut_off:
-            self._held_interrupt = self._held_interrupt or (error, None)
-            return True
-        return self._report_failure(error, None)
+        if may_be_cut_off:
+            return self._report_failure(error, None)
+        self._held_interrupt = self._held_interrupt or (error, None)
+        return True
 
     def _may_be_cut_off(self) -> bool:
         """Whether a Ctrl-C from now on could make an incomplete input look complete, and so let it be committed.
