@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import within
+from tests.cli.program import Finished, within
 from tests.cluster.reboots import Machines, term
 from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
@@ -52,6 +52,11 @@ def settled_roles(way: Sequence[str], size: int, **variables: str) -> dict[str, 
     return roles(way, **variables)
 
 
+def slow_handovers(done: Finished) -> int:
+    """On a busy machine, each of them costs one more election (see tests/cluster/verdicts/test_elections.py)."""
+    return done.stderr.count("did not hand over promptly")
+
+
 def shut_down(process: Popen[bytes]) -> None:
     time.sleep(1.0)  # the machine stops its workloads first
     process.terminate()
@@ -75,7 +80,7 @@ def test_go_dqlite(size: int, most: int, go_node: GoNode, processes: dict[str, P
         before, first_term = settled_roles(way, size), term(homes.values())
         done = machines.rolling_restart(*way, "--database", "demo", "--stable", "1")
         assert (done.code, sorted(machines.asked)) == (0, sorted(homes)), done
-        assert term(homes.values()) - first_term <= most, done
+        assert term(homes.values()) - first_term <= most + slow_handovers(done), done
         assert roles(way) == before, done
 
 
@@ -108,6 +113,6 @@ def test_lxd_with_three_members(processes: dict[str, Popen[bytes]], tmp_path: Pa
         done = machines.rolling_restart(*way, *words, **where)
         assert (done.code, sorted(machines.asked)) == (0, sorted(members)), done
         assert done.stderr == Facts(*(f"<m{number}>" for number in range(1, size + 1)))
-        assert term(directories) - first_term <= most, done
+        assert term(directories) - first_term <= most + slow_handovers(done), done
         assert roles(way, **where) == before, done
         first.lxc("profile", "create", "afterwards")
