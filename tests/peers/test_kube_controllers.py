@@ -36,6 +36,7 @@ def test_the_controllers_erase_the_volume_of_a_claim_that_a_row_deletes(kubernet
     wait_until_none(lambda: [f"{file} exists"] if file.exists() else [], "after the tombstone")
 
 
+@pytest.mark.timeout(900)  # for ten trials, each of which waits for the controllers
 @pytest.mark.parametrize("seeds", [[*range(8), 9, 10], [8]], ids=["in a namespace", "new cluster"])
 def test_one_command_mends_each_accident_and_loses_no_file(kubernetes: Kubernetes, seeds: Sequence[int]) -> None:
     faults = [fault for _, fault in run_trials(kubernetes, seeds) if fault]
