@@ -200,7 +200,7 @@ class _Stream:
     """The connection to one node. It has what dqshell uses of transport.stream.Stream."""
 
     tcp = peer = None
-    is_relayed = is_orphaned = False
+    is_relayed = is_orphaned = has_asked = False
     if_ended = if_silent = ""
     last_wait = 0.0
 

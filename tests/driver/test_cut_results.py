@@ -66,6 +66,51 @@ def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch:
         cursor.fetchall() if has_rows else cursor.execute(MANY)
 
 
+def interrupt_the_send(connection: Connection, monkeypatch: pytest.MonkeyPatch, missing: int) -> list[bytes]:
+    """A handler raises when the system call has just sent the next request, except for its last `missing` bytes.
+
+    Returns a list that gets this request, and all that is sent after it.
+    """
+    node = connection.session._state.link.connection
+    assert node is not None
+    send = node._stream.send
+    sent: list[bytes] = []
+
+    def interrupted(data: memoryview, timeout: float) -> int:
+        sent.append(bytes(data))
+        if len(sent) > 1:
+            return send(data, timeout)
+        send(data[: len(data) - missing], timeout)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(node._stream, "send", interrupted)
+    return sent
+
+
+@pytest.mark.parametrize("count", [2000, 30_000])
+def test_a_signal_comes_when_the_query_was_just_sent(
+    writer: Connection, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    query = ROWS.format(count)
+    writer.execute(query).fetchall()  # so that no query of our own precedes the next one
+    sent = interrupt_the_send(writer, monkeypatch, missing=0)
+    with pytest.raises(Interrupted):
+        writer.execute(query)
+    assert query.encode() in sent[0]
+
+
+def test_nothing_completes_a_request_that_a_signal_has_cut_off(
+    writer: Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    writer.execute("SELECT ?", [1]).fetchall()
+    writer.session.limits.wait = 1
+    sent = interrupt_the_send(writer, monkeypatch, missing=8)  # the node would take any 8 bytes for the value
+    with pytest.raises(Interrupted):
+        writer.execute("SELECT ?", [2])
+    [request] = sent
+    assert b"SELECT ?" in request
+
+
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
 @pytest.mark.parametrize("step", ["_clean_up", "_discard_some"])

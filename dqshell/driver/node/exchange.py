@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
 from ...errors import (
+    Cancelled,
     ConnectionDropped,
     ConnectionLost,
     Error,
@@ -129,6 +130,7 @@ class Exchange:
         self._greeting = HANDSHAKE
         self._awaiting = False  # whether the last request has no complete answer yet
         self._has_queries = False  # whether what was sent last asks for rows
+        self._may_be_incomplete = False  # whether the node may lack the end of the last request
         self._spool: Spool | None = None  # frames that `read_on` has stored
         self._tail: bytes | None = None  # the last bytes that `discard` has read; None before it begins
         self._heard = False  # whether the node has ever answered
@@ -277,7 +279,11 @@ class Exchange:
                 lost = self._lost(error)
                 # From the first byte on, the node may have got the whole request.
                 raise self._broken(lost if sent else NotSent(lost.message)) from None
-            self.cleanup = None  # half a request has no answer
+            # A handler often raises just after the system call, whose count is then lost. Cancelled comes from a wait.
+            if self._stream.has_asked and is_from_handler(error) and not isinstance(error, Cancelled):
+                self._may_be_incomplete = True
+            else:
+                self.cleanup = None  # half a request has no answer
             self.close()
             raise
 
@@ -443,6 +449,11 @@ class Exchange:
         in order: the answer to one more of them marks the end.
         """
         deadline = Deadline(seconds)
+        if self._may_be_incomplete:  # one more request could become its end, so wait until the node answers it
+            if not (data := self._arrived(seconds)):
+                return False
+            self._may_be_incomplete = False
+            self._count_discarded(data)
         if self._tail is None:
             self._tail = b""
             try:
@@ -453,10 +464,13 @@ class Exchange:
             if deadline.has_passed or not (data := self._arrived(deadline.left)):
                 return False
             self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
-            self.discarded += len(data)
-            self.is_streaming = self.is_streaming or self.discarded >= _PAGE_BYTES
-            self.last_used = clock.monotonic()
+            self._count_discarded(data)
         return True
+
+    def _count_discarded(self, data: memoryview) -> None:
+        self.discarded += len(data)
+        self.is_streaming = self.is_streaming or self.discarded >= _PAGE_BYTES
+        self.last_used = clock.monotonic()
 
     def _arrived(self, seconds: float) -> memoryview:
         """The data that arrives within this time, if any. Raises ConnectionLost."""

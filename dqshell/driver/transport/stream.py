@@ -41,6 +41,7 @@ class Stream:
     tcp: Tcp | None = None  # None for a unix socket, and after `close`
     is_relayed = False  # it goes through a tunnel, which may still deliver what we have sent after it has ended
     is_orphaned = False  # it is closed, and the peer may not learn of that
+    has_asked = False  # a send has begun, and nothing was received since
     last_wait = 0.0  # when we were last faster than the peer, and had waited for it
 
     # Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster.
@@ -51,7 +52,6 @@ class Stream:
         self.if_silent = ""
         self._socket = sock
         self._poll: poll | None = None
-        self._asked = False  # something was sent, and nothing received since
         self._quickack = False
         sock.setblocking(False)
         if sock.family != socket.AF_UNIX:
@@ -76,7 +76,7 @@ class Stream:
 
     def send(self, data: memoryview, timeout: float) -> int:
         """Send some of `data` within `timeout` seconds. Returns how many bytes the kernel took."""
-        self._asked = True
+        self.has_asked = True
         return self._when_ready(self._socket.send, data, POLLOUT, timeout)
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
@@ -84,8 +84,8 @@ class Stream:
 
         An interrupt is delayed by `moment` seconds.
         """
-        if self._asked:
-            self._asked = False
+        if self.has_asked:
+            self.has_asked = False
             if self._answers_later and not clock.wait(self._socket.fileno(), POLLIN, timeout, moment):
                 raise TimeoutError
         else:
