@@ -18,7 +18,7 @@ from .app_files import how_to_move
 from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
-from .safe_start import Ask, doubt_about_start
+from .safe_start import Ask, beside_other_voters, doubt_about_start
 from .two_clusters import is_only_voter, two_clusters
 
 _MAX_SHOWN_DIAGNOSES = 3  # damaged places
@@ -206,10 +206,7 @@ def _process_advice(inspection: Inspection, application: Application, view: View
     if doubt := doubt_about_start(inspection, view, ask):
         return f"is stopped, {doubt}"
     if is_only_voter(inspection) and len(view.voters) > 1 and not view.leader_is_confirmed:
-        return (
-            "is stopped, and is the only voter by its files, so it needs no other node. The nodes that answer list "
-            f"other voters, so ignore the advice above, and start only this node{_ending_with(service.start)}"
-        )
+        return f"is stopped, {beside_other_voters(inspection, service.start)}"
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
 
 

@@ -35,6 +35,28 @@ def doubt_about_start(inspection: Inspection, view: View, ask: Ask) -> str:
     return _about_a_leader_without_it(inspection, view, ask)
 
 
+def beside_other_voters(inspection: Inspection, start_command: str) -> str:
+    """What to do with the only voter by its files, if nodes without a leader list others; to follow "is stopped, ".
+
+    Their list is out of date, unless somebody has changed a member's files. We see that only of our own recovery here.
+    """
+    start = f"start this node with `{start_command}`" if start_command else "start this node"
+    if copies_before(inspection.place.path):
+        cause = "This node was recovered, so there may be two clusters"
+    else:
+        cause = (
+            f"If no member was recovered, or put back from a copy, their list is only out of date: {start}. "
+            "Otherwise, there may be two clusters"
+        )
+    return (
+        "and is the only voter by its files, so it would lead alone. But the nodes that answer list other voters, so "
+        f"ignore the advice above. {cause}, and starting this node could destroy the writes of either. Which has newer "
+        "data was not checked. To save both, keep this node stopped, start the other voters, and run this check here "
+        "again when they have a leader. To go on with only this node's data, stop the others and move their data "
+        f"directories away. Then {start}, and let them join as new members."
+    )
+
+
 def _about_an_empty_log(inspection: Inspection, view: View) -> str:
     metadata = inspection.directory.metadata
     has_voted = bool(metadata and metadata.term)

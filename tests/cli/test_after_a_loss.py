@@ -87,10 +87,11 @@ def split(fresh_cluster: ClusterFactory, tmp_path: Path) -> Sandbox:
     cluster.kill(3)
     cluster.start(1)
     alone = within("-s", cluster.addresses[0], "health", "--directory", own.home).stdout
-    assert alone == Facts("is the only voter by its files", "start only this node")
+    assert alone == Facts("was recovered, so there may be two clusters", "keep this node stopped, start the other")
+    assert "out of date" not in alone
     cluster.start(2)
     electing = run(cluster, "health", "--wait", "0", "--directory", own.home).stdout
-    assert ("two clusters" in electing, "start only this node" in electing) == (True, False)
+    assert ("two clusters" in electing, "Start it" in electing) == (True, False)
     write(cluster.addresses[:2], "returned")
     return cluster
 
@@ -179,13 +180,46 @@ def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_
     wait_until(lambda: named_leader(stand_by) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", cluster.nodes[2].home).stdout
-    assert said == Facts("only voter by its files")
-    assert ("two clusters" in said, "start only this node" in said) == (False, True), said
+    assert said == Facts("only voter by its files", "their list is only out of date: start this node")
     cluster.start(3)
     write(cluster.addresses, "back")
     assert run(cluster, "assign", stale, "voter", "--yes", "--force").code == 0
     assert run(cluster, "transfer", "--yes", stale).code == 0
     assert rows(stale) == ["old", "alone", "back"]
+
+
+def test_an_old_copy_of_the_only_voter_waits_for_the_others(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    cluster = fresh_cluster(3, UNHURRIED_MS)
+    own, *others = cluster.addresses
+    home = cluster.nodes[0].home
+    write(cluster.addresses, "old")
+    if leader_of(cluster) != 1:
+        assert run(cluster, "transfer", "--yes", own).code == 0
+    for address in others:
+        assert run(cluster, "assign", address, "stand-by", "--yes", "--force").code == 0
+    cluster.stop(1)
+    shutil.copytree(home, tmp_path / "copy")
+    cluster.start(1)
+    for address in others:
+        assert run(cluster, "assign", address, "voter", "--yes", "--force").code == 0
+    write(cluster.addresses, "new")
+    for node in cluster.nodes[1:]:
+        words = ["shop", "SELECT a FROM t", "--directory", node.home]
+        wait_until(lambda words=words: "new" in within(*words).stdout, "the node does not get the row")
+    cluster.kill(1)
+    cluster.kill(3)
+    shutil.rmtree(home)
+    shutil.copytree(tmp_path / "copy", home)
+    wait_until(lambda: named_leader(others[0]) == "", "it names a leader")
+
+    said = run(cluster, "health", "--wait", "0", "--directory", home).stdout
+    assert said == Facts("put back from a copy", "Otherwise, there may be two clusters", "start the other voters")
+    cluster.start(3)
+    write(others, "back")
+    assert run(cluster, "health", "--directory", home).stdout == Facts(
+        "there are two clusters", "keep this node stopped"
+    )
+    assert rows(others[0]) == ["old", "new", "back"]
 
 
 def test_a_drained_voter_that_stays_off_is_named_and_removed(fresh_cluster: ClusterFactory) -> None:
