@@ -428,3 +428,17 @@ def test_queries_that_are_sent_together_look_as_they_do_alone(cluster, database,
     together = within(*words, stdin="".join(f"{query};\n" for query in queries))
     assert together.code == 0
     assert together.stdout == "".join(within(*words, query).stdout for query in queries)
+
+
+def test_the_progress_of_a_script_does_not_count_the_bytes_of_a_nested_one(
+    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    inner, outer = tmp_path / "inner", tmp_path / "outer"
+    inner.write_text(".print a\n" * 100)
+    outer.write_text(f".read {inner}\n")
+    sizes: list[int] = []
+    monkeypatch.setattr("dqshell.output.progress.ProgressLine.update", lambda _, size, count: sizes.append(size))
+    with Session(cluster.addresses, database, create=True) as session:
+        assert Interpreter(session, console(on_terminal=True), in_script=True).run_file(str(outer))
+    assert len(sizes) > 100
+    assert max(sizes) <= outer.stat().st_size

@@ -250,7 +250,8 @@ class Interpreter:
             self.position.number += done - 1  # `_begin_item` has counted the first one
             index += done
             if self._progress is not None:
-                self._progress.update(size * index // len(items), self.position.number)
+                passed = size * index // len(items) if self._depth == 1 else 0  # it measures the outermost script
+                self._progress.update(passed, self.position.number)
         return True
 
     # Run one item.
@@ -300,7 +301,8 @@ class Interpreter:
             return False
         error = Interrupted("interrupted; the rest of the script was not run")
         if may_be_cut_off:
-            return self._report_failure(error, None)
+            advice = "Ctrl-C may have cut the piped script off. To commit, send .quit in the same write as the .watch."
+            return self._report_failure(error.amended(advice=advice), None)
         self._held_interrupt = self._held_interrupt or (error, None)
         return True
 
