@@ -38,22 +38,25 @@ def doubt_about_start(inspection: Inspection, view: View, ask: Ask) -> str:
 def beside_other_voters(inspection: Inspection, start_command: str) -> str:
     """What to do with the only voter by its files, if nodes without a leader list others; to follow "is stopped, ".
 
-    Their list is out of date, unless somebody has changed a member's files. We see that only of our own recovery here.
+    Nothing that we can see from here tells which side is newer.
     """
     start = f"start this node with `{start_command}`" if start_command else "start this node"
     if copies_before(inspection.place.path):
-        cause = "This node was recovered, so there may be two clusters"
+        cause = "This node was recovered, so there may be two clusters."
+        otherwise = (
+            f"To go on with this node's data instead, stop the others, move their data directories away, and {start}."
+        )
     else:
         cause = (
-            f"If no member was recovered, or put back from a copy, their list is only out of date: {start}. "
-            "Otherwise, there may be two clusters"
+            "Their list may only be out of date. But after a recovery, a new setup or a return to an old copy, there "
+            "may be two clusters."
         )
+        otherwise = f"If they get no leader, and this node has the data that you want to keep, {start}."
     return (
-        "and is the only voter by its files, so it would lead alone. But the nodes that answer list other voters, so "
-        f"ignore the advice above. {cause}, and starting this node could destroy the writes of either. Which has newer "
-        "data was not checked. To save both, keep this node stopped, start the other voters, and run this check here "
-        "again when they have a leader. To go on with only this node's data, stop the others and move their data "
-        f"directories away. Then {start}, and let them join as new members."
+        "and is the only voter by its files, so it would lead alone. The nodes that answer list other voters, so "
+        f"ignore the advice above. {cause} Starting this node could then destroy the writes of either, and which is "
+        "newer was not checked. So keep it stopped, and copy its data directory. Then start the other voters, and run "
+        f"this check here again. {otherwise}"
     )
 
 

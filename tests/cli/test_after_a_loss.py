@@ -87,7 +87,7 @@ def split(fresh_cluster: ClusterFactory, tmp_path: Path) -> Sandbox:
     cluster.kill(3)
     cluster.start(1)
     alone = within("-s", cluster.addresses[0], "health", "--directory", own.home).stdout
-    assert alone == Facts("was recovered, so there may be two clusters", "keep this node stopped, start the other")
+    assert alone == Facts("was recovered, so there may be two clusters", "keep it stopped", "start the other voters")
     assert "out of date" not in alone
     cluster.start(2)
     electing = run(cluster, "health", "--wait", "0", "--directory", own.home).stdout
@@ -180,7 +180,7 @@ def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_
     wait_until(lambda: named_leader(stand_by) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", cluster.nodes[2].home).stdout
-    assert said == Facts("only voter by its files", "their list is only out of date: start this node")
+    assert said == Facts("only voter by its files", "may only be out of date", "If they get no leader")
     cluster.start(3)
     write(cluster.addresses, "back")
     assert run(cluster, "assign", stale, "voter", "--yes", "--force").code == 0
@@ -213,7 +213,7 @@ def test_an_old_copy_of_the_only_voter_waits_for_the_others(fresh_cluster: Clust
     wait_until(lambda: named_leader(others[0]) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", home).stdout
-    assert said == Facts("put back from a copy", "Otherwise, there may be two clusters", "start the other voters")
+    assert said == Facts("an old copy", "two clusters", "copy its data directory", "start the other voters")
     cluster.start(3)
     write(others, "back")
     assert run(cluster, "health", "--directory", home).stdout == Facts(
