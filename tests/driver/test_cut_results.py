@@ -111,6 +111,17 @@ def test_nothing_completes_a_request_that_a_signal_has_cut_off(
     assert b"SELECT ?" in request
 
 
+def test_no_answer_is_awaited_for_the_beginning_of_a_large_request(
+    writer: Connection, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    writer.execute("SELECT ?", [b""]).fetchall()
+    writer.session.limits.wait = 1
+    interrupt_the_send(writer, monkeypatch, missing=8)
+    with pytest.raises(Interrupted):
+        writer.execute("SELECT ?", [bytes(1_000_000)])
+    assert "restart" not in caplog.text
+
+
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
 @pytest.mark.parametrize("step", ["_clean_up", "_discard_some"])

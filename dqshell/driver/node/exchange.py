@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
 from ...errors import (
-    Cancelled,
     ConnectionDropped,
     ConnectionLost,
     Error,
@@ -26,7 +25,7 @@ from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
-from ..transport.stream import Stream
+from ..transport.stream import MAX_SEND_BYTES, Stream
 from ..transport.tcp import GIVEN_UP
 from .signals import is_from_handler
 from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
@@ -279,8 +278,8 @@ class Exchange:
                 lost = self._lost(error)
                 # From the first byte on, the node may have got the whole request.
                 raise self._broken(lost if sent else NotSent(lost.message)) from None
-            # A handler often raises just after the system call, whose count is then lost. Cancelled comes from a wait.
-            if self._stream.has_asked and is_from_handler(error) and not isinstance(error, Cancelled):
+            # A handler often raises just after a system call, whose count is then lost. It may have sent the rest.
+            if is_from_handler(error) and self._stream.has_asked and len(data) - sent <= MAX_SEND_BYTES:
                 self._may_be_incomplete = True
             else:
                 self.cleanup = None  # half a request has no answer

@@ -24,6 +24,8 @@ R = TypeVar("R")
 # first one after a request: an answer in one piece then costs no extra packet.
 _QUICKACK = getattr(socket, "TCP_QUICKACK", None)
 
+MAX_SEND_BYTES = 1 << 16  # for one system call. If a signal hides its count, we know that it has sent no more than this
+
 _PERHAPS_TLS = "If the node expects TLS, name your certificate: --cert, --key (and --transport for LXD or Incus)."
 
 
@@ -41,7 +43,7 @@ class Stream:
     tcp: Tcp | None = None  # None for a unix socket, and after `close`
     is_relayed = False  # it goes through a tunnel, which may still deliver what we have sent after it has ended
     is_orphaned = False  # it is closed, and the peer may not learn of that
-    has_asked = False  # a send has begun, and nothing was received since
+    has_asked = False  # the last attempt to send may have succeeded, and nothing was received since
     last_wait = 0.0  # when we were last faster than the peer, and had waited for it
 
     # Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster.
@@ -76,8 +78,15 @@ class Stream:
 
     def send(self, data: memoryview, timeout: float) -> int:
         """Send some of `data` within `timeout` seconds. Returns how many bytes the kernel took."""
-        self.has_asked = True
-        return self._when_ready(self._socket.send, data, POLLOUT, timeout)
+        return self._when_ready(self._try_to_send, data[:MAX_SEND_BYTES], POLLOUT, timeout)
+
+    def _try_to_send(self, data: memoryview) -> int:
+        try:
+            self.has_asked = True
+            return self._socket.send(data)
+        except OSError as error:
+            self.has_asked = not self._awaited(error, POLLOUT)
+            raise
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
         """Receive into `buffer` within `timeout` seconds. Returns the number of bytes, 0 at the end of the stream.
