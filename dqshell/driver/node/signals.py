@@ -11,8 +11,11 @@ take the outcome of one statement for that of its call.
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
+from types import FrameType
 from typing import Any
 
 from ...errors import Cancelled, Error, Interrupted, Outcome
@@ -21,7 +24,7 @@ from ...errors import Cancelled, Error, Interrupted, Outcome
 def is_from_handler(error: BaseException) -> bool:
     """Whether a signal handler, or whatever else stops a program, raised this: neither the driver nor the system did.
 
-    A handler is a function that was called with its caller's frame as an argument.
+    A handler may have removed itself, or changed its arguments. So either sign is enough.
     """
     if isinstance(error, Error):
         return False
@@ -30,8 +33,28 @@ def is_from_handler(error: BaseException) -> bool:
     step = error.__traceback__
     while step is not None and step.tb_next is not None:
         caller, step = step.tb_frame, step.tb_next
-        for value in step.tb_frame.f_locals.values():
-            if value is caller or (type(value) is tuple and any(item is caller for item in value)):  # also *args
+        if _has_as_argument(step.tb_frame, caller) or _runs_installed_handler(step.tb_frame):
+            return True
+    return False
+
+
+def _has_as_argument(frame: FrameType, caller: FrameType) -> bool:
+    """Python calls a handler with the frame that it interrupts."""
+    for value in frame.f_locals.values():
+        if value is caller or (type(value) is tuple and any(item is caller for item in value)):  # also *args
+            return True
+    return False
+
+
+def _runs_installed_handler(frame: FrameType) -> bool:
+    if frame.f_globals.get("__name__", "").startswith("dqshell."):  # the usual case, and the search takes a while
+        return False
+    for number in signal.valid_signals():
+        handler = signal.getsignal(number)
+        while isinstance(handler, partial):
+            handler = handler.func
+        for function in handler, type(handler).__call__:  # it may be an object that can be called
+            if getattr(function, "__code__", None) is frame.f_code:
                 return True
     return False
 

@@ -46,6 +46,10 @@ def in_own_transaction(connection: Connection, statement: Statement, send: Send,
     except DatabaseError as error:
         final = error if connection.closed else _end(connection, error, commit)
         raise _without_our_additions(final, statement) from final.__cause__
+    except BaseException:
+        if statement.yields_rows:  # a signal may have come after our BEGIN, of which the session does not know
+            connection.close()
+        raise
 
 
 def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None]) -> DatabaseError:

@@ -1,0 +1,144 @@
+"""Whenever a signal comes, and whatever its handler looks like: the outcome is true, and nothing stays locked."""
+
+from __future__ import annotations
+
+import gc
+import signal
+import sys
+from contextlib import closing, contextmanager
+from functools import partial
+from inspect import CO_GENERATOR
+from itertools import count
+
+import pytest
+
+from dqshell import driver
+from dqshell.driver.transport.stream import Stream
+from dqshell.errors import Outcome
+
+pytestmark = pytest.mark.usefixtures("trusting")
+
+MANY = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) SELECT i FROM n"
+
+
+@contextmanager
+def handled_by(handler):
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+
+
+def interrupt(_number, _frame):
+    raise KeyboardInterrupt
+
+
+def run_with_signal(work, moment):
+    """Send a signal when `work` has called this many functions. Returns whether it has, and what was raised."""
+    calls = count()
+    was_sent = False
+
+    def at_call(frame, event, _argument):
+        nonlocal was_sent
+        is_plain = not frame.f_code.co_flags & CO_GENERATOR  # what a generator raises when it is freed is lost
+        if event == "call" and is_plain and next(calls) == moment:
+            sys.setprofile(None)
+            was_sent = True
+            signal.raise_signal(signal.SIGUSR1)
+
+    gc.disable()  # finalizers lose exceptions, too
+    try:
+        with handled_by(interrupt):
+            sys.setprofile(at_call)
+            try:
+                work()
+            finally:
+                sys.setprofile(None)
+    except KeyboardInterrupt as raised:
+        return was_sent, raised
+    finally:
+        gc.enable()
+    return was_sent, None
+
+
+INSERT = "INSERT INTO t VALUES (1)"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("sql", "settings"),
+    [
+        pytest.param(INSERT, {"autocommit": True}, id="alone"),
+        pytest.param(INSERT, {"autocommit": True, "exactly_once": True}, id="exactly once"),
+        pytest.param(INSERT, {}, id="in a transaction"),
+        pytest.param(f"{INSERT} RETURNING a", {"autocommit": True}, id="one row returned"),
+        pytest.param(f"INSERT INTO t {MANY} RETURNING a", {"autocommit": True}, id="many rows returned"),
+    ],
+)
+def test_a_signal_at_any_call_of_a_write(cluster, database, sql, settings, caplog):
+    connect = partial(driver.connect, cluster.addresses, database)
+    with closing(connect(autocommit=True)) as referee, closing(connect(**settings)) as program:
+        referee.execute("CREATE TABLE t (a)")
+        if "RETURNING" in sql and not program.has_returning:
+            pytest.skip("this server cannot return the rows that it changes")
+        cursor = program.cursor()
+
+        def write():
+            cursor.execute(sql)
+            program.commit()
+
+        for moment in count():
+            write()  # it works again, and has nothing to prepare next time
+            referee.execute("DELETE FROM t")
+            was_sent, raised = run_with_signal(write, moment)
+            if not was_sent:
+                break
+            if not program.autocommit:
+                program.rollback()
+            has_rows = referee.execute("DELETE FROM t").rowcount > 0  # this needs the write lock
+            assert raised is not None, moment
+            truth = Outcome.APPLIED if has_rows else Outcome.NOT_APPLIED
+            assert getattr(raised, "outcome", truth) in (truth, Outcome.UNKNOWN), moment
+    assert moment > 50
+    assert "restart" not in caplog.text
+
+
+def deletes_its_arguments(number, frame):
+    del number, frame
+    raise TimeoutError("too late")
+
+
+def walks_the_stack(_reason, _number, frame):
+    while frame is not None:
+        frame = frame.f_back
+    raise TimeoutError("too late")
+
+
+class Alarm:
+    def __call__(self, number, frame):
+        del number, frame
+        raise TimeoutError("too late")
+
+
+@pytest.mark.parametrize(
+    "handler", [deletes_its_arguments, partial(walks_the_stack, "slow"), Alarm(), Alarm().__call__]
+)
+def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, database, handler, monkeypatch):
+    send = Stream.send
+
+    def send_and_signal(*arguments):
+        monkeypatch.undo()
+        sent = send(*arguments)
+        signal.raise_signal(signal.SIGUSR1)
+        return sent
+
+    connect = partial(driver.connect, cluster.addresses, database, autocommit=True)
+    with closing(connect()) as referee, closing(connect()) as program:
+        program.execute("CREATE TABLE t (a)")
+        program.execute("INSERT INTO t VALUES (1)")
+        monkeypatch.setattr(Stream, "send", send_and_signal)
+        with handled_by(handler), pytest.raises(TimeoutError, match="too late") as raised:
+            program.execute("INSERT INTO t VALUES (2)")
+        assert raised.value.outcome is Outcome.UNKNOWN
+        assert referee.execute("DELETE FROM t WHERE a = 2").rowcount <= 1
