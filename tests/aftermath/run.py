@@ -136,7 +136,8 @@ def _run(cluster: Sandbox, home: Path, report: Report) -> None:
         finally:
             report.code, report.said = process.code, _ESCAPES.sub("", process.said.decode(errors="replace"))
 
-    advised = advised_nodes(cluster.nodes, report.said)
+    # A rolling restart names the restarts that the user has asked for. Its nodes must be sound without them.
+    advised = [] if plan.use == "rolling-restart" else advised_nodes(cluster.nodes, report.said)
     limited = [leader] if _is_listed_limit(report) else []
     if limited or advised:
         report.verdict = ADVISED if advised else LIMITED
