@@ -92,6 +92,7 @@ def split(fresh_cluster: ClusterFactory, tmp_path: Path) -> Sandbox:
     cluster.start(2)
     electing = run(cluster, "health", "--wait", "0", "--directory", own.home).stdout
     assert ("two clusters" in electing, "Start it" in electing) == (True, False)
+    assert "start the other voters" not in electing, "that is the advice while they are too few to elect a leader"
     write(cluster.addresses[:2], "returned")
     return cluster
 
