@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-RELEASES = ["242daa3", "ee6b721", "ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
+# The newest comes first.
+RELEASES = ["c5949ce", "242daa3", "ee6b721", "ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]
 
 _SLOW_HANDOVER = "it does not count the transfers that a quorum check adds after a slow handover"
 
