@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from dqshell.driver.routing.finding import Finding
+
 _AS_IT_IS = r"(?<!\w)(?<!not )(?<!\bno )(?<!never )%s(?!\w)"
 
 
@@ -19,6 +21,8 @@ class Facts:
         self.facts = [str(fact) for fact in facts]
 
     def __eq__(self, text: object) -> bool:
+        if isinstance(text, Finding):
+            text = str(text)
         return isinstance(text, str) and all(re.search(_AS_IT_IS % re.escape(fact), text) for fact in self.facts)
 
     __hash__ = None  # type: ignore[assignment]

@@ -7,6 +7,7 @@ from time import time
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.restart_advice import advise_restart
+from ..driver.routing.finding import Finding
 from ..system.shell_command import shell_command
 from ..wording import counted
 from .compaction import compaction_of
@@ -20,7 +21,7 @@ def health_findings(query: Query, view: View) -> HealthFindings:
     claims = ending_claims(query)
     for rescue in rescues(claims.found.values()):
         findings = found.problems if rescue.loses_data else found.warnings
-        findings.append(str(rescue))
+        findings.append(Finding(rescue.what, f"{rescue.cure} {rescue.command}"))
     if claims.unreadable:
         unreadable = counted(claims.unreadable, "claim")
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
@@ -30,13 +31,14 @@ def health_findings(query: Query, view: View) -> HealthFindings:
             advice = stall.advice
             if stall.restarts_nodes:  # the table does not tell on which of them the watch has stalled
                 advice = advise_restart(view, None, advice, is_fault_seen=False)
-            found.problems.append(f"{stall.what} {advice}")
+            found.problems.append(Finding(stall.what, advice))
         # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.
         if silence := pulse.silence(time()):
-            found.warnings.append(f"{silence.what} {silence.advice}")
+            found.warnings.append(Finding(silence.what, silence.advice))
         if not pulse.has_manager:
             found.unchecked.append(NO_MANAGER)
     compaction = compaction_of(query)
     if compaction.is_behind:
-        found.problems.append(f"Kubernetes' {compaction}: {shell_command('dqshell', 'kube', 'top')} says what to do")
+        top = shell_command("dqshell", "kube", "top")
+        found.problems.append(Finding(f"Kubernetes' {compaction}", f"{top} says what to do"))
     return found

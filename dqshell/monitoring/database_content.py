@@ -20,6 +20,7 @@ from ..cluster.status.node import View
 from ..config import settings
 from ..driver import Connection, Listener, Network
 from ..driver.routing.databases import look_up
+from ..driver.routing.finding import Finding
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..system.shell_command import shell_command
 from .context import Context
@@ -84,7 +85,7 @@ class _WarningsAsFindings(Listener):
         self._findings = findings
 
     def warning(self, message: str) -> None:
-        self._findings.warnings.append(message)
+        self._findings.warnings.append(Finding(message))
 
 
 def _why_not_open(database: str, context: Context, view: View, scope: Scope, found: HealthFindings) -> str:
@@ -130,9 +131,9 @@ def _add_unfinished_restore(
     tables = membership.tables
     text = unfinished.describe(lambda sql, params: connection.query(sql, params).fetchall(), tables, database)
     if unfinished.is_incomplete(tables):
-        found.problems.append(text)
+        found.problems.append(Finding(text))
     elif text:
-        found.warnings.append(text)
+        found.warnings.append(Finding(text))
 
 
 def _about_the_lock_of_a_restore(database: str, is_readonly: bool) -> str:

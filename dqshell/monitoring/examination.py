@@ -82,19 +82,17 @@ class Examination:
         self.members = gathered.members
         add_states(view, self.members.members)
         findings = gathered.findings
-        self.health = Health(view, context.target.listed, max_latency, leaderless, write_problem, proof)
-        self.health.add(findings.problems, findings.warnings, self.members.names)
+        listed, names = context.target.listed, self.members.names
+        self.health = Health(
+            view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names
+        )
         self.failed_checks = len(findings.unchecked)
         self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
         self.unchecked = [*findings.unchecked, *self.tests_not_made]
 
     def remarks(self) -> Iterator[tuple[str, str]]:
         """All that follows the summary, each with its label."""
-        health = self.health
-        yield from (("problem", text) for text in health.problems)
-        if health.hint:
-            yield "hint", health.hint
-        yield from (("warning", text) for text in health.warnings)
+        yield from self.health.remarks()
         yield from (("not checked", text) for text in self.unchecked)
 
     @property

@@ -35,6 +35,7 @@ class Request:
     max_latency         the milliseconds that a voter may take to answer
     directory           the data of this machine's node; without it, that of the selected application
     is_probe            only the verdict is shown, so that directory is not searched for the causes of a failure
+    has_advice          the verdict has the next step. Without a leader, that depends on the directory after all
     application_database    the database with an application's tables; see Scope
     write_to            the database for a test write
     """
@@ -43,6 +44,7 @@ class Request:
     max_latency: float | None = None
     directory: str | None = None
     is_probe: bool = False
+    has_advice: bool = True
     application_database: str | None = None
     write_to: str | None = None
 
@@ -72,11 +74,12 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     console = context.console
     with reusing_connections(target) as reusing:
         view, leaderless = _look_for_a_leader(console, reusing)
+        lacks_leader = bool(view.voters) and not view.leader_is_confirmed
         scope = Scope(
             request.application_database,
             request.write_to,
             request.directory,
-            reads_stopped_node=not request.is_probe,
+            reads_stopped_node=not request.is_probe or (request.has_advice and lacks_leader),
             shows_warnings=not request.is_probe,
         )
         gathered = gather(context, view, scope, reusing.network)

@@ -10,6 +10,8 @@ from .. import applications
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import ask_nodes
+from ..driver.routing.finding import Finding
+from ..driver.routing.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
 from .context import Context
 from .sizes import STEP_TIMEOUT_SECONDS
@@ -43,7 +45,7 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
     advice = [error.advice] if error.advice else []
     with suppress(Error):
         for directory in context.data_directories():
-            advice = _causes_in_directory(context, None, application, directory) + advice
+            advice = [*map(str, choose(_causes_in_directory(context, None, application, directory))), *advice]
     return error.amended(advice="\n  ".join(advice))
 
 
@@ -54,17 +56,18 @@ def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:
 
 def _causes_in_directory(
     context: Context, view: View | None, application: applications.Application | None, directory: str
-) -> list[str]:
+) -> list[Finding]:
     from ..recovery.causes import causes  # a healthy cluster needs none of these
     from ..recovery.data_places import find_data
     from ..sandbox.node import installed_version
     from ..system.atomic_file import explained
 
     progress = context.console.progress
-    sentences: list[str] = []
+    ask = partial(_ask, context) if view else None  # without a view, the settings are unusable
+    found: list[Finding] = []
     with find_data([directory]) as places, explained("read", directory, sudo=True):
         for place in places:
             if place.path:
-                sentences += causes(place, view, application, installed_version, progress, partial(_ask, context))
+                found += causes(place, view, application, installed_version, progress, ask)
     progress("")
-    return sentences
+    return found

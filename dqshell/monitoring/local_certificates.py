@@ -13,8 +13,11 @@ from ..applications.facts import Listed
 from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
-from ..cluster.status.restart_advice import advise_restart, health_elsewhere
+from ..cluster.status.restart_advice import advise_restart
+from ..driver.routing.absent import health_elsewhere
+from ..driver.routing.finding import Finding
 from ..driver.transport import certificate
+from ..driver.transport.dial import HOW_TO_RENEW
 from ..errors import ConfigurationError, reason_of
 from .context import Context
 
@@ -32,19 +35,18 @@ def add_certificate_faults(findings: HealthFindings, context: Context, view: Vie
     paths = {key: chosen.text(key) for key in ("cert", "pin") if chosen.origin(key) == f"profile {application.name}"}
     try:
         if shared := paths.get(shared_key):
-            _check_shared(findings, view, shared)
+            _check_shared(findings, view, shared, application.address_here())
         if own := paths.get(own_key):
             _check_own(findings, view, application, members, own)
     except ConfigurationError as error:
         findings.unchecked.append(f"the certificates of this machine: {error.message}")
 
 
-def _check_shared(findings: HealthFindings, view: View, path: str) -> None:
+def _check_shared(findings: HealthFindings, view: View, path: str, address: str) -> None:
     """Read the file, unless the nodes have shown the certificate to be valid. Raises ConfigurationError."""
     days_left = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
     if not days_left or min(days_left) < 0:
-        cure = "Put a new one and its key there on every member, and restart them."
-        findings.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, cure)
+        findings.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, HOW_TO_RENEW, address)
 
 
 def _check_own(
@@ -55,8 +57,9 @@ def _check_own(
     address = application.address_here()
     name = members.names.get(address, "")
     if name not in members.days:  # otherwise, the table has told when it expires
-        cure = f"The others refuse this member. Run `{health_elsewhere(view)}` on one of them to see how to fix it."
-        findings.note_expiry(f"the certificate {path}", own.days_left, cure)
+        health = health_elsewhere(application.name)
+        cure = f"The others refuse this member. Run `{health}` on one of them to see how to renew it."
+        findings.note_expiry(f"the certificate {path}", own.days_left, cure, address)
 
     what = f"whether {path} is the certificate that {application.title} lists for this member"
     try:
@@ -71,7 +74,7 @@ def _check_own(
         fault += f". Its fingerprint is {own.sha256[:_FINGERPRINT_DIGITS]}"
         if expected := [fingerprint for fingerprint, owner in trusted.items() if owner == name]:
             fault += f", but {name} is listed with {expected[-1][:_FINGERPRINT_DIGITS]}"
-        findings.problems.append(f"{fault}. {_how_to_get_trusted(view, application, name, address)}")
+        findings.problems.append(Finding(fault, _how_to_get_trusted(view, application, name, address), address))
 
 
 def _trusted(application: Application, members: MemberFindings, name: str) -> tuple[str, dict[str, str]]:

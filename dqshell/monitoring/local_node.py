@@ -13,6 +13,7 @@ from time import time
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
 from ..cluster.status.restart_advice import advise_restart
+from ..driver.routing.finding import Finding
 from ..errors import Error, Interrupted
 from ..recovery.data_owner import Owner
 from ..recovery.disk import disk_faults, emptied_files
@@ -58,7 +59,7 @@ def _directory_of_application(view: View) -> str:
     return application.data_directory(application.home) if application is not None and application.home else ""
 
 
-def _how_to_restart(view: View, directory: str) -> str:
+def _restart_command(view: View, directory: str) -> str:
     """The sentences with the command; "" unless the directory is that of the selected application."""
     application = view.application
     if application is None or directory != _directory_of_application(view):
@@ -80,7 +81,7 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, i
     if owner.address and (node is None or node.role is None):
         if view.leader_is_confirmed and not is_inspected:
             kind = findings.problems if is_stopped else findings.warnings
-            kind.append(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined")
+            kind.append(Finding(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined"))
         return
     _add_faults(findings, view, node, owner, directory, is_inspected)
     if is_stopped and node is not None and not is_inspected:
@@ -101,27 +102,28 @@ def _add_faults(
     findings: HealthFindings, view: View, node: Node | None, owner: Owner, directory: str, is_inspected: bool
 ) -> None:
     subject = _subject(owner, directory)
-    restart = _how_to_restart(view, directory)
-    faults = [f"{fault} {restart}".rstrip() for fault in disk_faults(directory, with_space=not is_inspected)]
+    restart = _restart_command(view, directory)
+    faults = [(fault, f"{cure} {restart}".rstrip()) for fault, cure in disk_faults(directory, not is_inspected)]
     if node is not None and node.is_online:
         faults += _join_faults(view, node, owner, directory)
-    findings.problems += [f"{subject} {fault}" for fault in faults]
+    findings.problems += [Finding(f"{subject} {fault}", cure, owner.address) for fault, cure in faults]
     if not is_inspected:
-        findings.warnings += [f"{subject} {fault}" for fault in emptied_files(directory)]
+        findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in emptied_files(directory)]
 
 
 def _add_clone(findings: HealthFindings, view: View, node: Node, directory: str) -> None:
     fact = f"{directory} belongs to {node.address}, which answers from another machine"
     if directory == _directory_of_application(view):
-        findings.problems.append(
-            f"this machine seems to be a clone: {fact}. Stop the application on this machine, and install it anew "
-            "before it joins. Do not let it leave the cluster: that would remove the original."
+        step = (
+            "Stop the application on this machine, move its data aside, and install it anew before it joins. Do not "
+            "let it leave the cluster: that would remove the original."
         )
+        findings.problems.append(Finding(f"this machine seems to be a clone: {fact}", step))
     else:  # it may be a backup, or the volume of a node in a container
-        findings.warnings.append(f"{fact} or a container. If this machine is a clone, keep its node stopped")
+        findings.warnings.append(Finding(f"{fact} or a container", "If this machine is a clone, keep its node stopped"))
 
 
-def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterator[str]:
+def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterator[tuple[str, str]]:
     """While the file `join` exists, go-dqlite asks the leader to add the node, which fails if its address is listed."""
     path = os.path.join(directory, "join")
     try:
@@ -132,10 +134,10 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
         return
     if owner.id != node.id:
         cure = _how_to_make_way(view, node)
-        yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}. {cure}"
+        yield f"cannot join: it has the new id {owner.id:x}, but its address still belongs to {node.id:x}", cure
     elif age > _MAX_JOIN_SECONDS:
-        cure = f"On this machine, delete {path}, and restart the node. {_how_to_restart(view, directory)}".rstrip()
-        yield f"is a member, but still tries to join. {advise_restart(view, node, cure, is_fault_seen=True)}"
+        cure = f"On this machine, move {path} away, and restart the node. {_restart_command(view, directory)}".rstrip()
+        yield "is a member, but still tries to join", advise_restart(view, node, cure, is_fault_seen=True)
 
 
 def _how_to_make_way(view: View, node: Node) -> str:

@@ -6,11 +6,11 @@ import json
 from collections.abc import Iterator, Sequence
 
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.health import for_a_majority
 from ..cluster.status.lookup import look_at_all, look_briefly, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import role_name
+from ..driver.routing.next_steps import advice_without_leader
 from ..errors import NoLeader
 from ..output.console import Cell, Console
 
@@ -130,14 +130,7 @@ def _no_leader(view: View) -> NoLeader:
     """The error below the table. It does not repeat the answers of the nodes."""
     if unreached := view.out_of_reach():
         return NoLeader(unreached.message, advice=unreached.advice)
-    advice = None
-    if view.voters and not view.majority_answers:
-        advice = f"To get a majority, {for_a_majority(view)}."
-    elif not any(node.is_online for node in view.nodes):
-        advice = view.how_to_connect
-    elif view.authority is None:
-        advice = view.absent(view.nodes).beside_empty_nodes([node.address for node in view.nodes if node.is_online])
-    return NoLeader(why_no_leader(view), advice=advice)
+    return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage()))
 
 
 def unconfirmed(leader: Node) -> str:

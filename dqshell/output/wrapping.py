@@ -17,6 +17,8 @@ _COMMANDS = (
     "  dqshell sql ",
     "  dqshell health ",
     "  dqshell transfer ",
+    "  lxc ",
+    "  incus ",
     "  sqlite3 ",
     "  kubectl ",
     "  microk8s kubectl ",

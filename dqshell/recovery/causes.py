@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from time import gmtime, strftime
 
-from ..applications import Application
+from ..applications import PLAIN, Application
 from ..cluster.status.node import View
 from ..data_directory.damage import DELETED
+from ..data_directory.description import NOTHING
 from ..data_directory.names import METADATA
-from ..driver import SPARE
+from ..driver import SPARE, role_name
+from ..driver.routing.finding import Fact, Finding
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted
@@ -18,8 +21,7 @@ from .app_files import how_to_move
 from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
-from .safe_start import Ask, beside_other_voters, doubt_about_start
-from .two_clusters import is_only_voter, two_clusters
+from .two_clusters import Ask, two_clusters
 
 _MAX_SHOWN_DIAGNOSES = 3  # damaged places
 _LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
@@ -31,9 +33,9 @@ def causes(
     named: Application | None,
     library: Callable[[], str],
     progress: ReportProgress,
-    ask: Ask = lambda _: [],
-) -> Iterator[str]:
-    """Yield a text for each cause, with its cure; for a node that answers, only a second cluster. Raises OSError.
+    ask: Ask | None = None,
+) -> Iterator[Finding]:
+    """Yield a finding for each cause; for a node that answers, only a second cluster. Raises OSError.
 
     `asked`: the cluster, or None if it could not be asked. `named`: the application that the user named. `library`: as
     for `inspect`. `ask` reaches the members that only the node's files name.
@@ -47,64 +49,53 @@ def causes(
     # The log may know the address better than the program's own files do.
     address = inspection.member.address if inspection.member else owner.address
     application = named or application_of(owner, inspection.directory, place.shown, None)
-    subject = f"the node of {place.shown}"
+    node, subject = place.shown, f"the node of {place.shown}"
     if address:
-        subject = f"the node of this machine, {address},"
-    if split := two_clusters(inspection, application, view, subject):
+        node, subject = address, f"the node of this machine, {address},"
+    if split := two_clusters(inspection, application.service(place.path), view, ask):
         yield from split
         return
-    if any(node.address in (address, owner.address) and node.is_online for node in view.nodes):
+    if any(one.address in (address, owner.address) and one.is_online for one in view.nodes):
         return
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:
         join = _ending_with(application.add_command())
-        yield f"{subject} is not a member any more. Do not start it with this data; let it join as a new one{join}"
+        step = f"Do not start it with this data. Move that aside, and let it join as a new member{join}"
+        yield Finding(f"{subject} is not a member any more", step, address, Fact.WRONGLY_LISTED)
         return
     faults = [
         *_address_faults(inspection, application, view, address),
         *_file_faults(inspection, application, view, address),
     ]
-    yield from (f"{subject} {fault}" for fault in faults)
     if not faults and asked:
-        yield f"{subject} {_process_advice(inspection, application, view, address, ask)}"
+        faults.append(_about_the_process(inspection, application, view, address))
+    yield from (replace(fault, text=f"{subject} {fault.text}", node=node) for fault in faults)
 
 
-def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[str]:
-    """Yield what is wrong with the node's disk and files. Each text continues a sentence about the node."""
+# The texts of the findings below continue a sentence about the node.
+
+
+def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[Finding]:
+    """Yield what is wrong with the node's disk and files."""
     directory = inspection.place.shown
+    inspect = shell_command("dqshell", "inspect", directory)
     for note in inspection.notes:
         if note.finding.kind == "full":
-            yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
+            yield Finding(f"has a full disk: {note.finding.what} at {directory}. {note.means}", note.advice)
     refill = _refill_advice(inspection, application, view, address)
-    is_left_out = _is_left_out(inspection, view, address)
-    for diagnosis in inspection.damage[:_MAX_SHOWN_DIAGNOSES]:
-        # If the data is to come from the others, that replaces the remedies for single files.
-        advice = (
-            "" if refill or (is_left_out and diagnosis.is_loss) else " ".join([diagnosis.remedy, *diagnosis.to_type])
-        )
-        if advice and len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
-            advice = f"For the remedy, run: {shell_command('dqshell', 'inspect', directory)}"
+    damage = sorted(inspection.damage, key=lambda diagnosis: diagnosis.fact)
+    for diagnosis in damage[:_MAX_SHOWN_DIAGNOSES]:
+        step = " ".join([diagnosis.remedy, *diagnosis.to_type])
+        if refill and diagnosis.is_loss:
+            step = ""
+        elif len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
+            step = f"For the remedy, run: {inspect}"
         file = os.path.join(directory, diagnosis.finding.file)
-        yield f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means} {advice}".rstrip()
-    if more := inspection.damage[_MAX_SHOWN_DIAGNOSES:]:
-        command = shell_command("dqshell", "inspect", directory)
-        yield f"has damage in {counted(len(more), 'more place')}. Run: {command}"
+        yield Finding(f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means}", step, fact=diagnosis.fact)
+    if more := damage[_MAX_SHOWN_DIAGNOSES:]:
+        yield Finding(f"has damage in {counted(len(more), 'more place')}", f"Run: {inspect}")
     if refill:
-        yield f"can get all data from the others. {refill}"
-    if is_left_out:
-        yield (
-            "must stay stopped. Keep its data, but do not recover from it: count it as lost, and follow the advice "
-            "above for the other members. When they have a leader, run this check here again."
-        )
-
-
-def _is_left_out(inspection: Inspection, view: View, address: str) -> bool:
-    """Whether the node has lost data, and the advice for the cluster builds on other members that are running."""
-    if view.leader_is_confirmed or not any(diagnosis.is_loss for diagnosis in inspection.damage):
-        return False
-    others = [node for node in view.nodes if node.address != address]
-    has_data = any(node.is_online and node.members and node.role not in (None, SPARE) for node in others)
-    return has_data or bool(view.absent(others).rejecting)
+        yield Finding("can get all data from the others", refill, fact=Fact.DATA_LOST)
 
 
 def _refill_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
@@ -143,17 +134,23 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
     commands = " && ".join(step for step in steps if step)
     if service.start:
         return f"Do that on this machine. {effect}".rstrip() + f" Run: {commands}"
-    return f"Keep it stopped, and start it after these commands on this machine. Run: {commands}"
+    promotion = ""
+    if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
+        # No program assigns the roles, and only a running node can get one.
+        assign = application.dqshell("assign", member.address, role_name(member.role))
+        promotion = f" Once it runs, give it its role back with `{assign}`."
+    return f"Keep it stopped, and start it after the commands at the end, on this machine.{promotion} Run: {commands}"
 
 
-def _address_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[str]:
-    """Yield what keeps the node from listening at its address. Each text continues a sentence about the node."""
+def _address_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[Finding]:
+    """Yield what keeps the node from listening at its address."""
     configured = application.own_address(inspection.place.files)
     if configured and address and configured != address:
-        yield f"is set up to listen at {configured} instead. Write {address} into the settings of {application.title}."
+        step = f"Write {address} into the settings of {application.title}."
+        yield Finding(f"is set up to listen at {configured} instead", step)
     elif not is_of_this_machine(address):
         move = _move_advice(inspection, application, view, address)
-        yield f"has an address that this machine does not have. Give the machine that address again. {move}"
+        yield Finding("has an address that this machine does not have", f"Give the machine that address again. {move}")
 
 
 def _move_advice(inspection: Inspection, application: Application, view: View, address: str) -> str:
@@ -161,7 +158,7 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     if view.leader_is_confirmed:
         remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or application.dqshell("remove", address)
-        return f"Or let it join again without its data, after this on another member: {remove}"
+        return f"Or move its data aside, and let it join again after this on another member: {remove}"
     first = "Or, if most voters have kept their addresses, start those, and run this check again."
     objection, instead = application.move_objection(())
     if objection:
@@ -179,35 +176,38 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     return f"{first} Otherwise, {how_to_move(members, force)}."
 
 
-def _process_advice(inspection: Inspection, application: Application, view: View, address: str, ask: Ask) -> str:
-    """Say what to do about a node whose files and address have no fault."""
+def _about_the_process(inspection: Inspection, application: Application, view: View, address: str) -> Finding:
+    """The finding for a node whose files and address have no fault."""
     service = application.service(inspection.place.path)
     absent = view.absent(view.nodes)
     if absent.rejecting:
         state = "running" if inspection.running else "stopped"
-        return f"is {state}, and no fault was found in its log. First find out why the others reject this machine."
+        step = "First find out why the others reject this machine."
+        return Finding(f"is {state}, and no fault was found in its log", step, fact=Fact.STOPPED)
+    running = f"is running ({inspection.reason})"
     if inspection.running and address in absent.unusable:
-        return f"is running ({inspection.reason}), but cannot be asked. Check the certificates, and see its log."
+        return Finding(f"{running}, but cannot be asked", "Check the certificates, and see its log.")
     if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
-        health = shell_command("dqshell", "health", "-s", address)
-        return f"is running, but was not asked, because the servers do not name that address. Here, run: {health}"
+        step = f"Here, run: {shell_command('dqshell', 'health', '-s', address)}"
+        return Finding("is running, but was not asked, because the servers do not name that address", step)
     if inspection.running:
-        advice = f"See its log, or restart it. {service.restart_advice('For the restart, run')}"
-        return f"is running ({inspection.reason}), and its files show no fault. {advice}".rstrip()
+        step = f"See its log, or restart it. {service.restart_advice('For the restart, run')}".rstrip()
+        return Finding(f"{running}, and its files show no fault", step)
     if taken := why_running(inspection.place.path, [address]):
-        return (
-            f"may be unable to use its port: {taken}. To see which program has it, run: {shell_command('ss', '-ltnp')}"
-        )
+        step = f"To see which program has it, run: {shell_command('ss', '-ltnp')}"
+        return Finding(f"may be unable to use its port: {taken}", step)
     # These are only notes if libdqlite on this machine is not affected. But the node's program may bring its own.
     for note in inspection.notes:
         if note.finding.kind in ("format", DELETED):
-            file = os.path.join(inspection.place.shown, note.finding.file)
-            return f"is stopped, and may not start because of {file}: {note.finding.what}. {note.means} {note.advice}"
-    if doubt := doubt_about_start(inspection, view, ask):
-        return f"is stopped, {doubt}"
-    if is_only_voter(inspection) and len(view.voters) > 1 and not view.leader_is_confirmed:
-        return f"is stopped, {beside_other_voters(inspection, service.start)}"
-    return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
+            cause = f"{os.path.join(inspection.place.shown, note.finding.file)}: {note.finding.what}"
+            return Finding(f"is stopped, and may not start because of {cause}. {note.means}", note.advice)
+    metadata = inspection.directory.metadata
+    is_emptied = inspection.directory.last == NOTHING and metadata and metadata.term
+    if is_emptied and not view.leader_is_confirmed and len(view.voters) > 1:  # a leader would send it the data
+        text = "is stopped, and its log is empty, so its vote could elect a node that lacks committed writes"
+        return Finding(text, "Start the other voters first, and then run this check here again.", fact=Fact.DATA_LOST)
+    step = f"Start it{_ending_with(service.start)}"
+    return Finding("is stopped, and no fault was found in its files", step, fact=Fact.STOPPED)
 
 
 def _ending_with(command: str) -> str:

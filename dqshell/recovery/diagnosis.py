@@ -18,6 +18,7 @@ from ..data_directory.description import DataDirectory
 from ..data_directory.names import META, METADATA, closed_segments, snapshot_in
 from ..data_directory.start import Start, predict_start
 from ..driver import VOTER
+from ..driver.routing.finding import Fact
 from ..system.shell_command import shell_command
 from .soundness import ASK_THE_SERVER
 
@@ -48,6 +49,17 @@ class Diagnosis:
     def advice(self) -> str:
         """The remedy, and below it the lines to type."""
         return "\n".join([self.remedy, *self.to_type])
+
+    @property
+    def fact(self) -> Fact:
+        if self.is_reversible:
+            return Fact.FILE_HIDDEN
+        return Fact.DATA_LOST if self.is_loss else Fact.FAULT
+
+    @property
+    def is_reversible(self) -> bool:
+        """Whether the file was only renamed or packed. To undo that may bring back what seems lost."""
+        return bool(self.finding.proper_name) or self.finding.kind == "packed"
 
 
 class Diagnostician:
@@ -82,8 +94,7 @@ class Diagnostician:
             return diagnoses
         # The remedies do not bring the whole log back, so none that changes the node's files may be advised.
         for position, diagnosis in enumerate(diagnoses):
-            is_reversible = diagnosis.finding.proper_name or diagnosis.finding.kind == "packed"
-            if not diagnosis.is_harmless and not is_reversible:
+            if not diagnosis.is_harmless and not diagnosis.is_reversible:
                 diagnoses[position] = self._give_up(diagnosis.finding, diagnosis.means)
         return diagnoses
 
@@ -117,9 +128,9 @@ class Diagnostician:
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
-                "Do not start this node. If the others have a leader, remove it from the cluster, delete its data, and "
-                f"add it as a new one{release}. If they are stopped, start them first. The rest applies only if they "
-                f"cannot get a leader.{condition} To {goal}:"
+                "Do not start this node. If the others have a leader, remove it from the cluster, move its data "
+                f"aside, and add it as a new one{release}. If they are stopped, start them first. The rest applies "
+                f"only if they cannot get a leader.{condition} To {goal}:"
             )
         return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
 
@@ -170,7 +181,9 @@ class Diagnostician:
 
     def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
         command = shell_command("mv", "-i", "--", finding.file, finding.proper_name)
-        advice = f"Unless that was done on purpose, first run this in {self._shown}, and inspect it again:"
+        advice = (
+            f"If that was done on purpose, move it out of {self._shown}. Otherwise, run this there, and inspect again:"
+        )
         return Diagnosis(finding, self._verdict, advice, [command])
 
     def _diagnose_stray(self, finding: Finding) -> Diagnosis:
@@ -274,7 +287,7 @@ def odd_entry(finding: Finding) -> Diagnosis:
     return Diagnosis(
         finding,
         "A node lacks a transaction without knowing it. A leader with a full disk can cause this.",
-        "Continue with the data of most members. Remove the others, delete their data, and add them as new nodes.",
+        "Continue with the data of most members. Remove the others, move their data aside, and add them as new nodes.",
     )
 
 

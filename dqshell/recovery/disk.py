@@ -21,8 +21,8 @@ def space_needed(snapshot_sizes: Iterable[int]) -> int:
     return 2 * _SEGMENT_BYTES + max(snapshot_sizes, default=0)
 
 
-def disk_faults(directory: str, with_space: bool) -> Iterator[str]:
-    """Yield what keeps the node from storing changes. Each text continues a sentence about the node."""
+def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
+    """Yield what keeps the node from storing changes, with its cure. The first continues a sentence about the node."""
     disk, mount = os.statvfs(directory), mount_of(directory)
     free = disk.f_bavail * disk.f_frsize
     snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]
@@ -40,15 +40,15 @@ def disk_faults(directory: str, with_space: bool) -> Iterator[str]:
         return
     # If the cluster needs this node, it has no leader during the restart. LXD and Incus may then give up their start.
     cure += ", and then restart the node. Afterwards, run this check again to see whether it has come back."
-    yield f"{fault}. It may store no more changes, so take no other node down. {cure}"
+    yield f"{fault}. It may store no more changes, so take no other node down", cure
 
 
-def emptied_files(directory: str) -> Iterator[str]:
+def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
     """A running program does not miss these files, which a full disk may leave empty."""
     for name in INFO, CLUSTER:
         if _size(directory, name) == 0:
             inspect = shell_command("dqshell", "inspect", directory)
-            yield f"may not start again, because its {name} is empty. For the remedy, on this machine run: {inspect}"
+            yield f"may not start again, because its {name} is empty", f"For the remedy, run this here: {inspect}"
 
 
 def _size(directory: str, name: str) -> int | None:

@@ -55,7 +55,7 @@ def strict_drain_of_the_last(view):
 def test_incus_has_three_states_of_evacuation(state, words):
     found, view = examined(INCUS, f"{NODES} UPDATE nodes SET state = {state} WHERE id = 2")
     assert (found.problems, found.warnings, len(found.evacuated)) == ([], [Facts("m2", words)], 1)
-    assert ("cluster restore" in found.warnings[0]) == (state == 2)
+    assert ("cluster restore" in found.warnings[0].step) == (state == 2)
     assert Policy().members(view)[1].avoided == Facts(words)
     with pytest.raises(Refused, match=words):
         strict_drain_of_the_last(view)

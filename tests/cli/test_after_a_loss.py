@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import shutil
 import sqlite3
+import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -23,6 +26,7 @@ from tests.facts import Facts
 from tests.recovery.described import THREE
 
 SPARE_ID = 0xABCDEF
+NO_SIDE = Facts("two clusters", "Start nothing", "copy the data directory of every node", "dqshell inspect")
 
 
 def run(cluster: Sandbox, *words: str) -> Finished:
@@ -31,11 +35,16 @@ def run(cluster: Sandbox, *words: str) -> Finished:
 
 def type_in(text: str, name: str, *more: str) -> None:
     """Run each command of this name that the text has."""
-    commands = re.findall(f"`dqshell ({name} .*?)`", text)
+    commands = re.findall(f"(?:`|\n  )dqshell ({name} .*?)[`\n]", text)
     assert commands, text
     for command in commands:
         done = within(*shlex.split(command), *more)
         assert done.code == 0, done
+
+
+def assert_no_side(said: str) -> None:
+    assert said == NO_SIDE
+    assert not re.search(r"(?i)start (it|127|the)|dqshell (recover|remove)|was removed|delete", said), said
 
 
 def write(addresses: list[str], value: str) -> None:
@@ -44,9 +53,9 @@ def write(addresses: list[str], value: str) -> None:
         session.run("INSERT INTO t VALUES (?)", [value])
 
 
-def wait_for_row(cluster: Sandbox, number: int) -> None:
+def wait_for_row(cluster: Sandbox, number: int, value: str = "old") -> None:
     words = ["shop", "SELECT a FROM t", "--directory", cluster.nodes[number - 1].home]
-    wait_until(lambda: within(*words).stdout == "old\n", "the node does not get the row")
+    wait_until(lambda: value in within(*words).stdout, "the node does not get the row")
 
 
 def rows(address: str) -> list[str]:
@@ -86,38 +95,39 @@ def split(fresh_cluster: ClusterFactory, tmp_path: Path) -> Sandbox:
         assert ("not a member any more" in lost.stdout, "Start it" in lost.stdout) == (True, False), lost
     cluster.kill(3)
     cluster.start(1)
-    alone = within("-s", cluster.addresses[0], "health", "--directory", own.home).stdout
-    assert alone == Facts("was recovered, so there may be two clusters", "keep it stopped", "start the other voters")
-    assert "out of date" not in alone
+    for options in (), ("-q",), ("-f", "json"):
+        said = within("-s", cluster.addresses[0], "health", "--directory", own.home, *options).stdout
+        assert_no_side(said)
     cluster.start(2)
-    electing = run(cluster, "health", "--wait", "0", "--directory", own.home).stdout
-    assert ("two clusters" in electing, "Start it" in electing) == (True, False)
-    assert "start the other voters" not in electing, "that is the advice while they are too few to elect a leader"
+    assert_no_side(run(cluster, "health", "--wait", "0", "--directory", own.home).stdout)
     write(cluster.addresses[:2], "returned")
     return cluster
 
 
-def advice_for(cluster: Sandbox) -> list[str]:
-    first, second, own = cluster.addresses
+def assert_two_clusters(cluster: Sandbox) -> None:
+    first, _, own = cluster.addresses
     done = within("-s", first, "health", "--directory", cluster.nodes[2].home)
-    assert (done.code, "Start it" in done.stdout) == (6, False), done
-    finding, *ways = [line for line in done.stdout.splitlines() if re.match("problem: (there are two|to keep)", line)]
-    assert finding == Facts(own, "was recovered", f"{first} and {second}", "1 transaction in shop")
-    return [finding, *ways]
+    assert (done.code, done.stdout) == (6, Facts("there are two clusters", own, "keep this node stopped")), done
+    assert_no_side(done.stdout)
 
 
-def test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept(
-    split: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    first, second, own = split.addresses
-    finding, keep_this, _ = advice_for(split)
-    monkeypatch.chdir(tmp_path)
-    type_in(finding, "backup")
-    for file, value in ("this-node.db", "recovered"), ("other-nodes.db", "returned"):
+def inspect_copies(cluster: Sandbox, folder: Path) -> str:
+    """Follow the advice for a conflict."""
+    copies = [shutil.copytree(node.home, folder / f"copy{node.number}") for node in cluster.nodes]
+    return within("inspect", *map(str, copies)).stdout
+
+
+def test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept(split: Sandbox, tmp_path: Path) -> None:
+    own = split.addresses[2]
+    assert_two_clusters(split)
+    wait_for_row(split, 1, "returned")
+    assert inspect_copies(split, tmp_path) == Facts("parted", "shop")
+    for copy, value in ("copy3", "recovered"), ("copy1", "returned"):
+        file = str(tmp_path / f"{copy}.db")
+        assert within("backup", "shop", file, "--directory", str(tmp_path / copy)).code == 0
         with closing(sqlite3.connect(file)) as saved:
             assert saved.execute("SELECT a FROM t").fetchall() == [("old",), (value,)]
 
-    assert keep_this == Facts(f"stop {first} and {second}", "move the data directory away", "start this node")
     split.wipe(1)
     split.wipe(2)
     split.start(3)
@@ -131,9 +141,7 @@ def test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept(
 
 def test_of_two_clusters_the_old_one_is_kept(split: Sandbox) -> None:
     first = split.addresses[0]
-    *_, keep_the_others = advice_for(split)
-    assert keep_the_others == Facts(f"move {split.nodes[2].home} away", "join as a new member")
-    type_in(keep_the_others, "remove", "--yes")
+    assert within("-s", first, "remove", "--yes", split.addresses[2]).code == 0
     join_anew(split, 3, first)
     write(split.addresses, "one cluster")
     assert rows(first) == ["old", "returned", "one cluster"]
@@ -143,9 +151,7 @@ def test_of_two_clusters_the_old_one_is_kept(split: Sandbox) -> None:
 def test_two_clusters_are_recognised_if_only_the_recovered_node_is_named(split: Sandbox, tmp_path: Path) -> None:
     own, home = split.nodes[2], str(tmp_path / "new home")
     said = within("-s", own.address, "health", "--directory", own.home, HOME=home).stdout
-    assert ("two clusters" in said, "Start it" in said) == (True, False), said
-    [command] = re.findall("`dqshell (health .*?)`", said)
-    assert within(*shlex.split(command), HOME=home).stdout == Facts("there are two clusters", "to keep the cluster of")
+    assert_no_side(said)
 
     split.kill(1)
     split.kill(2)
@@ -159,7 +165,7 @@ def test_two_clusters_are_recognised_while_the_recovered_node_runs(split: Sandbo
     assert within("-s", first, "assign", own, "spare", "--yes", "--force").code == 0
     split.start(3)
     wait_until(lambda: named_leader(own) == own, "the recovered node does not lead")
-    assert advice_for(split)[0] == Facts("keep this node stopped")
+    assert_two_clusters(split)
     assert "two clusters" not in within("-s", first, "health", "--directory", split.nodes[0].home).stdout
 
 
@@ -181,7 +187,7 @@ def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_
     wait_until(lambda: named_leader(stand_by) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", cluster.nodes[2].home).stdout
-    assert said == Facts("only voter by its files", "may only be out of date", "If they get no leader")
+    assert (said, "two clusters" in said) == (Facts(f"start {voter}", "Start it"), False)
     cluster.start(3)
     write(cluster.addresses, "back")
     assert run(cluster, "assign", stale, "voter", "--yes", "--force").code == 0
@@ -214,7 +220,8 @@ def test_an_old_copy_of_the_only_voter_waits_for_the_others(fresh_cluster: Clust
     wait_until(lambda: named_leader(others[0]) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", home).stdout
-    assert said == Facts("an old copy", "two clusters", "copy its data directory", "start the other voters")
+    assert_no_side(said)
+    assert inspect_copies(cluster, tmp_path) == Facts("copy1 has nothing that the newest lacks")
     cluster.start(3)
     write(others, "back")
     assert run(cluster, "health", "--directory", home).stdout == Facts(
@@ -223,14 +230,72 @@ def test_an_old_copy_of_the_only_voter_waits_for_the_others(fresh_cluster: Clust
     assert rows(others[0]) == ["old", "new", "back"]
 
 
-def test_a_drained_voter_that_stays_off_is_named_and_removed(fresh_cluster: ClusterFactory) -> None:
+def test_a_replaced_voter_that_runs_again_condemns_nobody(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    cluster = fresh_cluster(3, UNHURRIED_MS, spares=1)
+    first, _, replaced, new = cluster.addresses
+    assert run(cluster, "remove", "--yes", new).code == 0
+    write(cluster.addresses, "old")
+    wait_for_row(cluster, 3)
+    cluster.kill(3)
+    assert within("-s", first, "remove", "--yes", "--force", replaced).code == 0
+    join_anew(cluster, 4, first)
+    write([first], "new")
+    wait_for_row(cluster, 4, "new")
+    for number in 1, 2, 4:
+        cluster.kill(number)
+    cluster.start(3)
+    cluster.start(4)
+
+    looks = ["health"], ["health", "-q"], ["nodes"], ["leader"], ["transfer", "--yes"], ["shop", "SELECT 1"]
+    for words in looks:
+        advice = set()
+        for servers in cluster.addresses, cluster.addresses[::-1]:
+            done = within("-s", ",".join(servers), "--wait", "0", *words)
+            assert done.code == 3, done
+            assert_no_side(done.stdout + done.stderr)
+            advice.update(re.findall("lists of members.*", done.stdout + done.stderr))
+        assert len(advice) == 1
+
+    assert inspect_copies(cluster, tmp_path) == Facts("copy3 has nothing that the newest lacks")
+    cluster.kill(3)
+    assert run(cluster, "health").stdout == Facts(f"start {first}", f"--keep {new}")
+    cluster.start(1)
+    write([new], "back")
+    assert rows(new) == ["old", "new", "back"]
+
+
+def test_a_voter_with_a_damaged_log_is_a_voter_again_after_the_repair(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(3, UNHURRIED_MS)
+    write(cluster.addresses, "old")
+    node = cluster.nodes[leader_of(cluster) % 3]
+    wait_for_row(cluster, node.number)
+    cluster.stop(node.number)
+    os.truncate(max(Path(node.home).glob("0*"), key=os.path.getsize), 600)
+    said = run(cluster, "health", "--directory", node.home).stdout
+    assert "gone for good" not in said
+    [commands] = re.findall(" Run: (.*)", said)
+    subprocess.run(f'dqshell() {{ "{sys.executable}" -m dqshell "$@"; }}; {commands}', shell=True, check=True)
+    cluster.start(node.number)
+    type_in(said, "assign", "--yes")
+    assert run(cluster, "transfer", "--yes", node.address).code == 0
+    write([node.address], "new")
+    assert rows(node.address) == ["old", "new"]
+
+
+def test_a_drained_voter_that_stays_off_is_named_and_removed(
+    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cluster = fresh_cluster(3, UNHURRIED_MS)
     node = cluster.nodes[leader_of(cluster) % 3]
     assert run(cluster, "drain", "--yes", node.address).code == 0
     cluster.kill(node.number)
-    said = run(cluster, "health", "--directory", node.home).stdout
-    assert said == Facts(f"{node.address} was drained on this machine", "is not back", "gone for good", "Start it")
-    assert "two clusters" not in said
+    drained = f"{node.address} was drained on this machine"
+    for options, step in ((), f"dqshell undrain {node.address}"), (("--directory", node.home), "Start it"):
+        said = run(cluster, "health", *options).stdout
+        assert (said, "remove" in said) == (Facts(drained, step), False)
+    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.unfinished._MAX_REBOOT_SECONDS", 0)
+    said = run(cluster, "health").stdout
+    assert said == Facts(drained, "gone for good")
     type_in(said, "remove", "--yes")
     assert run(cluster, "health", "-q").stdout == Facts("2 voters, 2 online")
 
@@ -248,6 +313,7 @@ def test_a_voter_with_an_emptied_log_is_not_to_be_started_without_a_leader(fresh
     wait_until(lambda: named_leader(cluster.addresses[1]) == "", "it names a leader")
     said = run(cluster, "health", "--wait", "0", "--directory", str(home)).stdout
     assert ("its log is empty" in said, "Start it" in said) == (True, False), said
+    assert said == Facts(f"start {cluster.addresses[0]}. If it is lost")
 
 
 def test_a_copy_for_a_drill_is_no_second_cluster(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:

@@ -71,7 +71,7 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
     assert (again.code, again.stdout, again.stderr) == (0, f"{node} is not a member\n", "")
 
     seen = run(cluster, "nodes")
-    assert seen.stderr == Facts(f"notice: {node}", "was removed", "delete its data")
+    assert seen.stderr == Facts(f"notice: {node}", "was removed", "move its data aside")
     back = run(cluster, "add", "--yes", node, "--role", "standby")
     assert (back.code, back.stdout) == (0, f"{node} is a stand-by; {THREE}\n"), "the node itself knows its id"
     assert roles(cluster)[node] == "stand-by"

@@ -48,7 +48,7 @@ def test_one_survivor_is_counted_in_every_format(fresh_cluster: ClusterFactory, 
 def test_a_snapshot_that_the_node_may_not_load_is_named(tmp_path: Path, library: str) -> None:
     build.Home(tmp_path).snapshot(3).write_bytes(build.snapshot_data())
     [cause] = causes(DataPlace(str(tmp_path), str(tmp_path)), View([]), None, lambda: library, str)
-    assert ("not compressed" in cause, "Start it" in cause) == (True, False)
+    assert ("not compressed" in cause.text, "Start it" in cause.step) == (True, False)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

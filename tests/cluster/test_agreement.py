@@ -34,7 +34,7 @@ def test_a_member_that_was_recovered_alone_is_a_second_cluster() -> None:
     cluster = voters(3)
     cluster.recover_alone(3)
     assert disagreements(cluster.view) == [
-        "n1.invalid:1 and n3.invalid:1 each lead a separate cluster",
+        Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Start nothing"),
         Facts(
             "n3.invalid:1 has another list",
             "n1.invalid:1 as no member instead of a voter",
@@ -67,7 +67,7 @@ def test_a_removed_node_that_thinks_it_belongs() -> None:
     removed = cluster.stranger("n4.invalid:1")
     removed.members = [*cluster.members, ServerInfo(4, "n4.invalid:1", VOTER)]
     removed.named_leader = "n1.invalid:1"
-    assert disagreements(cluster.view) == [Facts("n4.invalid:1 thinks", "was removed", "delete its data")]
+    assert disagreements(cluster.view) == [Facts("n4.invalid:1 thinks", "was removed", "move its data aside")]
 
 
 def test_strangers_among_the_addresses() -> None:

@@ -9,10 +9,9 @@ import pytest
 from dqshell.applications import by_name
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.node import View, mistaken
-from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
+from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.absent import NotAwaited
-from dqshell.driver.routing.no_leader import nobody_elected
 from dqshell.driver.transport.dial import NotAccepted, NotConnected
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
@@ -101,15 +100,8 @@ def test_a_voter_that_was_never_told_so_is_no_reason_for_a_recovery_if_another_c
         node.named_leader, node.is_leader = "", False
     cluster.nodes[2].members = cluster.nodes[2].members[:2]
     problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
-    assert problem == Facts("vote of n3.invalid:1", "Start n2.invalid:1")
+    assert problem == Facts("vote of n3.invalid:1", "start n2.invalid:1")
     assert "recover" not in problem
-
-
-def test_a_list_that_may_be_out_of_date_is_no_reason_for_a_recovery() -> None:
-    old = [ServerInfo(1, "n1.invalid:1", VOTER), ServerInfo(2, "n2.invalid:1", VOTER)]
-    new = [ServerInfo(2, "n2.invalid:1", SPARE), ServerInfo(3, "n3.invalid:1", VOTER)]
-    assert "recover" not in nobody_elected(["n1.invalid:1", "n2.invalid:1"], {"n1.invalid:1": old, "n2.invalid:1": new})
-    assert "recover" in nobody_elected(["n1.invalid:1", "n2.invalid:1"], {"n1.invalid:1": old, "n2.invalid:1": old[:1]})
 
 
 def test_where_voters_are_missing_they_are_to_be_started() -> None:
@@ -188,7 +180,7 @@ def test_certificates_that_end_soon_are_a_warning_and_expired_ones_a_problem() -
     assert judge(cluster).warnings == ["the certificate of n2.invalid:1 expires in 12 days"]
     assert (judge(cluster).state, judge(cluster).problems) == (
         "degraded",
-        ["the certificate of n3.invalid:1 expired 3 days ago"],
+        [Facts("the certificate of n3.invalid:1 expired 3 days ago", "Renew")],
     )
 
 
@@ -206,9 +198,9 @@ def test_a_second_cluster_is_a_problem_and_told_once() -> None:
     health = judge(cluster)
     assert (health.state, health.problems) == (
         "degraded",
-        ["n1.invalid:1 and n3.invalid:1 each lead a separate cluster"],
+        [Facts("n1.invalid:1 and n3.invalid:1 each lead a separate cluster", "Start nothing")],
     )
-    assert "n1.invalid:1 and n3.invalid:1 each lead a separate cluster" not in health.warnings
+    assert Facts("separate cluster") not in health.warnings
 
 
 def test_two_voters_are_not_well() -> None:
@@ -216,6 +208,7 @@ def test_two_voters_are_not_well() -> None:
     health = judge(voters(2))
     assert health.state == "degraded"
     assert "if one of them fails, nobody can write" in health.problems[0]
+    assert judge(Cluster(VOTER, VOTER, SPARE)).problems == [Facts("dqshell assign n3.invalid:1 voter")]
 
 
 @pytest.mark.parametrize("mark", [RestartMark.CUT_RESULT, RestartMark.LOST_COMMIT], ids=["cut result", "lost commit"])
@@ -272,9 +265,9 @@ def test_the_removal_of_a_voter_that_may_be_gone_is_named(error: NodeUnreachable
     cluster = voters(3)
     cluster.kill(3)
     cluster.nodes[2].error = error
-    assert judge(cluster).hint == Facts("n3.invalid:1 is gone for good", "`dqshell remove n3.invalid:1`")
+    assert judge(cluster).hint == Facts("gone for good", "dqshell remove n3.invalid:1")
     view = cluster.view
     view.application, view.names = by_name("incus"), lambda: {"n3.invalid:1": "n3"}
-    assert Health(view, {}, None).hint == Facts("other members", "`incus cluster remove --force --yes n3`")
+    assert Health(view, {}, None).hint == Facts("other members", "incus cluster remove --force --yes n3")
     cluster.kill(2)
     assert "remove" not in judge(cluster).hint  # that needs a majority

@@ -96,7 +96,10 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
     with lone_node(node.id, new, Path(node.home), launcher):
         told = within("-s", servers, "health").stdout
         old = node.address
-        remove, add = f"dqshell remove {old} -s {servers}", f"dqshell add {new} --id {node.id} -s {servers}"
+        remove, add = (
+            f"dqshell remove {old} -s {servers}",
+            f"dqshell add {new} --id {node.id} --role voter -s {servers}",
+        )
         assert told == Facts(f"warning: {new}", "is not listed", f"`{remove}`, then `{add}`")
         assert within("-s", servers, "remove", "--yes", old).code == 0
         assert f"If it is {old} with a new address, run `{add}`\n" in within("-s", servers, "health").stdout

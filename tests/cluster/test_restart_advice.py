@@ -66,7 +66,7 @@ def test_no_finding_about_heartbeats_restarts_a_voter_beside_a_lost_one(tmp_path
         view = cluster.view
         view.application = application
         view.on_this_machine = lambda: cluster.nodes[:1]
-        return judge(view, Membership(application, members=members)).problems
+        return list(map(str, judge(view, Membership(application, members=members)).problems))
 
     assert problems() == [Facts("local.db", "Restart one member"), Facts("offline", "restart Incus on n1")]
     cluster.kill(3)

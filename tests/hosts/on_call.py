@@ -32,6 +32,12 @@ def line_in(text: str, containing: str) -> str:
     return lines[0]
 
 
+def hint_about(address: str, text: str) -> str:
+    """The hint below the problem of this node, with its command; "" if there is none."""
+    found = re.search(rf"^problem: .*{re.escape(address)} .*\n(hint: .*(?:\n  .*)?)", text, re.MULTILINE)
+    return found[1] if found else ""
+
+
 def only_if(containing: str, text: str) -> str:
     """The text if it contains these words; otherwise ""."""
     return text if containing in text else ""
@@ -138,8 +144,7 @@ class Operator:
 
     def remove(self, lost: Host, said: Said) -> None:
         """Remove a member that is gone for good. All hosts must advise that, and it is typed on the first."""
-        condition = f"If {self.app.address(lost)} is gone for good"
-        [command] = {command_in(line_in(text, condition).partition(condition)[2], "remove") for text in said.values()}
+        [command] = {command_in(hint_about(self.app.address(lost), text), "remove") for text in said.values()}
         self.agree(next(iter(said)), command)
 
     def replace(self, *hosts: Host) -> None:
@@ -200,7 +205,8 @@ class Operator:
         elif step.startswith("Add new nodes"):
             [self.contact] = hosts or [here]
         else:  # `replace` does it
-            assert (step.startswith("Delete the data"), hosts) == (True, []), step
+            assert "cannot start with the old data" in step, step
+            assert not self.hosts_in(step.partition("cannot start")[0]), step
 
     # The result
 

@@ -62,7 +62,7 @@ def follow(application: Application, host: Host, step: str) -> None:
     elif step.startswith("Start"):
         host.run(f"sudo systemctl start {application.units}")
     else:
-        assert step.startswith(("Install", "Delete the data")), step
+        assert step.startswith("Install") or "cannot start with the old data" in step, step
 
 
 def check_after_a_reboot(application: Application) -> None:

@@ -73,7 +73,7 @@ def test_a_drill_beside_a_majority_and_then_its_loss(shop: Shop) -> None:
     own.run(f"sudo {pages.line('recovery', 'recover node1 --keep', names)} --yes", code=7)
     own.run(f"sudo cp -a {shop.directory(own)} copy")
     operator.start(own)
-    assert "Delete" not in own.run(f"{pages.line('recovery', 'recover copy --keep')} --yes").out
+    assert "aside" not in own.run(f"{pages.line('recovery', 'recover copy --keep')} --yes").out
     own.run("mkdir drill; sudo mv copy drill/127.0.0.1:9101")
     own.run("sudo systemd-run -u drill dqlite-demo --dir $PWD/drill --api localhost:8101 --db 127.0.0.1:9101")
     item = shop.acknowledged[0]

@@ -19,7 +19,7 @@ import pytest
 from tests.hosts import failures
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Host, Rack, power_on
-from tests.hosts.on_call import Operator, Said, command_in, line_in
+from tests.hosts.on_call import Operator, Said, command_in, hint_about, line_in
 
 SEEDS = [int(seed) for seed in os.environ.get("DQSHELL_TEST_PAIRS", "").split(",") if seed]
 PAUSE_SECONDS = 15  # before each round, for elections and heartbeats
@@ -88,7 +88,7 @@ class Investigator(Operator):
             self.recover(said)
             self.to_replace = [host for host in self.all_hosts if host not in self.app.hosts]
             return "'lost for good'"
-        if all(f"If {self.addresses[lost[0]]} is gone for good" in text for text in said.values()):
+        if all("gone for good" in hint_about(self.addresses[lost[0]], text) for text in said.values()):
             self.remove(lost[0], said)
             self.to_replace.append(lost[0])
             return "'gone for good'"

@@ -10,7 +10,7 @@ import pytest
 from tests.hosts import failures
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Host, Rack, power_on, wait_for
-from tests.hosts.on_call import Operator, Said, command_in, line_in, only_if
+from tests.hosts.on_call import Operator, Said, command_in, copy, line_in, only_if
 
 
 def leader_first(app: Application) -> list[Host]:
@@ -94,8 +94,11 @@ def test_two_lost_members_come_back_after_a_recovery(shop: Shop) -> None:
 
     said = operator.health_everywhere("there are two clusters", on=own)
     assert_nobody_says(said, "Start it")
-    assert "move the data directory away" in line_in(said[own], "to keep the cluster of this node: stop")
     operator.stop(own, *lost)
+    for host in shop.hosts:
+        copy(host, shop.directory(host), own, f"copy-{host.name}")
+    inspect = command_in(said[own], "dqshell inspect").replace("DIR1 DIR2 ...", "copy-*")
+    assert "parted" in operator.type(own, inspect).text
     for host in lost:
         operator.type(host, f"sudo mv {shop.directory(host)} old")
     operator.start(own)
@@ -162,7 +165,10 @@ def test_a_drained_voter_is_gone_for_good(rack: Rack, kind: type[Application]) -
     own.run(f"sudo dqshell -C {operator.cluster} drain --yes {gone.ip}")
     failures.lose_host(app, gone)
 
-    said = operator.health_everywhere("gone for good")
+    said = operator.health_everywhere("undrain", on=own)
+    assert_nobody_says({own: said[own]}, "remove")
+    own.as_root(r"""sed -i -E 's/("when": *)[0-9.]+/\11/' $(find /home /root /var/lib -path '*/drained/*.json')""")
+    said = operator.health_everywhere("gone for good")  # now that the drain is long ago
     assert "drained" in said[own]
     operator.remove(gone, said)
     operator.replace(gone)

@@ -152,7 +152,7 @@ def test_a_compaction_that_has_fallen_behind(live: Running, lag: int, minutes: i
     live.run("UPDATE sqlite_sequence SET seq = ?", (lag + 1,))
     live.put(_map("shop/a"))
     problems = health_findings(lambda sql, *params: live.run(sql, params), View([])).problems
-    assert [f"{lag:,} revisions behind" in problem for problem in problems] == [True] * is_behind
+    assert [f"{lag:,} revisions behind" in problem.text for problem in problems] == [True] * is_behind
     live.compact()
     assert health_findings(lambda sql, *params: live.run(sql, params), View([])).problems == []
 

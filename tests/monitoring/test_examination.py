@@ -8,6 +8,7 @@ import pytest
 
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.driver import Connection, Session
+from dqshell.driver.routing.finding import Finding
 from dqshell.monitoring import watch
 from dqshell.monitoring.examination import Gathered
 from dqshell.monitoring.scope import Scope
@@ -187,7 +188,7 @@ def test_a_watch_gathers_again_only_after_some_time_or_a_change(monkeypatch):
 
 def test_a_report_does_not_repeat_the_commands_of_a_rolling_restart(machine, monkeypatch):
     advice = "To continue it on this machine, run: dqshell rolling-restart --exec 'sshpass -p hunter2 ssh {host}'"
-    monkeypatch.setattr("dqshell.monitoring.examination.unfinished_maintenance", lambda _: [advice])
+    monkeypatch.setattr("dqshell.monitoring.examination.unfinished_maintenance", lambda _: [Finding("x", advice)])
     assert "hunter2" in machine.dqshell("health").stdout
     report = machine.dqshell("report").stdout
     assert ("rolling-restart" in report, "hunter2" in report) == (True, False)

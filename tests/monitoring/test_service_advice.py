@@ -19,7 +19,7 @@ def hint(cluster, name, home=""):
     application = applications.by_name(name)
     view = cluster.view
     view.application = replace(application, home=home or application.directories[0])
-    return Health(view, {}, None).hint
+    return " ".join(text for _, text in Health(view, {}, None).remarks())
 
 
 @pytest.mark.parametrize(

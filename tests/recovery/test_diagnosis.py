@@ -86,7 +86,7 @@ def test_health_says_how_to_move_a_node_whose_address_is_gone(home: Home, monkey
     (home.path / "info.yaml").write_text(f"Address: {address}\nID: 2\nRole: 0\n")
     cause, missing = causes.causes(DataPlace(str(home), str(home)), None, None, str, str)
     assert missing == Facts("cluster.yaml", f"dqshell inspect {home}")
-    command = re.sub(r"NEW_ADDRESS(\d)", r"new\1.invalid:1", cause.split("`")[1])
+    command = re.sub(r"NEW_ADDRESS(\d)", r"new\1.invalid:1", cause.step.split("`")[1])
     words = shlex.split(re.sub(r"DIR\d", str(home), command))[1:]
     done = within(*words, "--yes")
     assert done.code == 0, done

@@ -21,8 +21,6 @@ from ...driver import ROLE_NAMES, VOTER, ServerInfo
 from ...driver.routing.cluster_identity import same_cluster
 from ...errors import ConfigurationError, Error
 from ...system import directories, state_file
-from ...system.shell_command import shell_command
-from ...wording import ago
 from ..status.quorum import Member
 
 if TYPE_CHECKING:
@@ -146,19 +144,6 @@ def warnings() -> list[str]:
         advice = directories.how_to_mend(error) or ""
         return [f"cannot write {_directory()}, so a node stays on record after undrain. {advice}".rstrip()]
     return []
-
-
-def about_the_absent(members: Sequence[Member], but: str = "") -> Iterator[str]:
-    """A warning for each member that this machine has drained, and that is down. Its drain marker went with it.
-
-    `but`: the address of a member to leave out.
-    """
-    for member in members:
-        if not member.answers and member.address != but and (record := readable(member, members)):
-            yield (
-                f"{member.address} was drained on this machine {ago(time() - record.when)}, and is not back. When it "
-                f"is, then on this machine run: {shell_command('dqshell', 'undrain', member.address)}"
-            )
 
 
 def forget(node: Member) -> None:

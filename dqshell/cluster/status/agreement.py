@@ -3,24 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
 
 from ...driver import SPARE, VOTER, ServerInfo, role_name
 from ...driver.routing.cluster_identity import keys
+from ...driver.routing.conflicts import conflict
+from ...driver.routing.finding import Fact, Finding
+from ...driver.routing.next_steps import choose
 from ...system.shell_command import remote_command, shell_command
 from .node import Node, View, leads_its_own
 
 
-class Remark(NamedTuple):
-    """A sentence about the cluster. `subject`: the address of the node that it is about, or ""."""
-
-    text: str
-    subject: str = ""
-
-
-def about(node: Node, predicate: str) -> Remark:
-    """The sentence that begins with the node's address, and goes on with `predicate`."""
-    return Remark(f"{node.address} {predicate}", node.address)
+def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
+    """The finding whose text begins with the node's address, and goes on with `predicate`."""
+    return Finding(f"{node.address} {predicate}", step, node.address, fact)
 
 
 def leaders(view: View) -> list[Node]:
@@ -37,22 +32,35 @@ def several_clusters(view: View) -> str:
     leading = leaders(view)
     if len(leading) < 2:
         return ""
-    return f"{' and '.join(node.address for node in leading)} each lead a separate cluster"
+    return f"{' and '.join(sorted(node.address for node in leading))} each lead a separate cluster"
+
+
+def about_several_clusters(view: View) -> list[Finding]:
+    """A finding if a second cluster has a leader. They can harm each other only if both list one address."""
+    several = several_clusters(view)
+    if not several:
+        return []
+    first, second, *_ = leaders(view)
+    if {member.address for member in first.members}.isdisjoint(member.address for member in second.members):
+        return [Finding(several)]
+    return [conflict(several, "Neither gets the writes of the other, so stop the programs that write.")]
 
 
 def disagreements(view: View) -> list[str]:
-    """The `contradictions` as plain sentences."""
-    return [remark.text for remark in contradictions(view)]
+    """The `contradictions` as plain sentences, with their next steps."""
+    findings = [*about_several_clusters(view), *contradictions(view)]
+    return list(map(str, choose(findings, None if view.leader_is_confirmed else view.outage())))
 
 
-def contradictions(view: View) -> Iterator[Remark]:
+def contradictions(view: View) -> Iterator[Finding]:
     """Contradictions between the nodes that answer. A change in progress may cause some for less than a second."""
     claims = [node.address for node in view.nodes if node.claims_to_lead]
-    if len(claims) > 1:
-        yield Remark(several_clusters(view) or f"{' and '.join(claims)} claim to lead", claims[0])
+    if len(claims) > 1 and not several_clusters(view):
+        yield Finding(f"{' and '.join(claims)} claim to lead", node=claims[0])
     for node in view.nodes:
-        if node.listed_as:
-            yield about(node, _has_a_new_address(node, node.listed_as))
+        if old := node.listed_as:
+            step = _how_to_list_anew(node, old, view)
+            yield about(node, f"is listed under its old address {old}", step, Fact.WRONGLY_LISTED)
     for node in view.nodes:
         if not node.is_online or node.role == SPARE or node.awaits_data:
             continue  # leaders do not update spares, so their lists may be old
@@ -62,7 +70,7 @@ def contradictions(view: View) -> Iterator[Remark]:
         if view.authority is not None and node is not view.authority:
             difference = _why_it_is_no_member(node, view.authority, view) or _has_other_members(node, view.authority)
             if difference:
-                yield about(node, difference)
+                yield difference
 
 
 def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[str]:
@@ -83,55 +91,60 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
     return found
 
 
-# The functions below return the part of a sentence after the node's address, or "" if there is nothing to say.
-
-
-def _has_a_new_address(node: Node, old: str) -> str:
+def _how_to_list_anew(node: Node, old: str, view: View) -> str:
     # No request changes an address. But if other nodes exist, the node can be removed and added.
-    text = f"is listed under its old address {old}"
     if len(node.members) == 1:
         recover = remote_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
-        return f"{text}. Stop it, run `{recover}` on its machine, and start it again"
+        return f"Stop it, run `{recover}` on its machine, and start it again"
     remove = shell_command("dqshell", "remove", old)
-    add = shell_command("dqshell", "add", node.address, "--id", hex(node.id or 0))
-    return f"{text}. Run `{remove}`, then `{add}`"
+    return f"Run `{remove}`, then `{_add_command(node, hex(node.id or 0), node.role, view)}`"
 
 
-def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
+def _add_command(node: Node, id: str, role: int | None, view: View) -> str:
+    """The node gets its former role back, unless an application assigns the roles."""
+    with_role = [] if role is None or view.application is not None else ["--role", role_name(role)]
+    return shell_command("dqshell", "add", node.address, "--id", id, *with_role)
+
+
+def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | None:
     if node.role is not None:
-        return ""
+        return None
     if not node.members:
-        return "belongs to no cluster"
+        return about(node, "belongs to no cluster")
     # Without a leader, it may be a removed node whose list is very old.
     has_no_common_member = keys(node.members).isdisjoint(keys(authority.members))
     if has_no_common_member or (node.is_stranger and node.named_leader):
         others = ", ".join(member.address for member in node.members)
-        return f"belongs to another cluster: {others}"
+        return about(node, f"belongs to another cluster: {others}")
     if not any(member.address == node.address for member in node.members):
         return _is_not_listed(node, view)
-    if view.application is None or not view.application.takes_in_again:
-        return "thinks it is a member, but was removed: stop it, and delete its data"
-    remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
-    return f"was removed, but {view.application.title} will add it again. To remove it permanently, {remove}"
+    if not view.leader_is_confirmed or several_clusters(view):
+        return None  # its list may be the right one
+    text, step = "thinks it is a member, but was removed", "stop it, and move its data aside"
+    if view.application is not None and view.application.takes_in_again:
+        remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
+        text = f"was removed, but {view.application.title} will add it again"
+        step = f"To remove it permanently, {remove}"
+    return about(node, text, step, Fact.WRONGLY_LISTED)
 
 
-def _is_not_listed(node: Node, view: View) -> str:
+def _is_not_listed(node: Node, view: View) -> Finding | None:
     # If the node was started with a new address, the member at its old address does not answer.
     answers = {other.id: other.is_online for other in view.nodes if other.role is not None}
     missing = [member for member in node.members if not answers.get(member.id)]
     if not missing:
-        return ""
+        return None
     text = "has data of this cluster, but is not listed"
     if len(missing) > 1:
-        return text
+        return about(node, text)
     [old] = missing
-    steps = f"`{shell_command('dqshell', 'add', node.address, '--id', str(old.id))}`"
+    steps = f"`{_add_command(node, str(old.id), old.role, view)}`"
     if old.id in answers:
         steps = f"`{shell_command('dqshell', 'remove', old.address)}`, then {steps}"
-    return f"{text}. If it is {old.address} with a new address, run {steps}"
+    return about(node, text, f"If it is {old.address} with a new address, run {steps}", Fact.WRONGLY_LISTED)
 
 
-def _has_other_members(node: Node, authority: Node) -> str:
+def _has_other_members(node: Node, authority: Node) -> Finding | None:
     own = {member.address: f"a {role_name(member.role)}" for member in node.members}
     listed = {member.address: f"a {role_name(member.role)}" for member in authority.members}
     differing = [
@@ -140,5 +153,5 @@ def _has_other_members(node: Node, authority: Node) -> str:
         if own.get(address) != listed.get(address)
     ]
     if not differing:
-        return ""
-    return f"has another list of members: {', '.join(differing)}"
+        return None
+    return about(node, f"has another list of members: {', '.join(differing)}")

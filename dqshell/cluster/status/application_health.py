@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from ...applications import Application
 from ...applications.facts import Heartbeat, Listed, Phase
+from ...driver.routing.finding import Fact, Finding
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
@@ -40,6 +41,10 @@ class MemberFindings(HealthFindings):
     mismatched: set[str] = field(default_factory=set)
     behind: list[Listed] = field(default_factory=list)
     days: dict[str, float] = field(default_factory=dict)
+
+    def note_mismatch(self, address: str, text: str, cure: str) -> None:
+        self.mismatched.add(address)
+        self.problems.append(Finding(text, cure, address, Fact.WRONGLY_LISTED))
 
     @property
     def offline(self) -> list[Listed]:
@@ -98,15 +103,16 @@ def _compare_with_dqlite(found: MemberFindings, application: Application, view: 
             if node is not None:
                 remove = application.how_to_forget(member, is_lost=not node.is_online)
                 cure = f"If that lasts longer than a minute, {remove}"
-            found.problems.append(f"{_named(member)} is pending: it has not finished joining. {cure}")
+            text = f"{_named(member)} is pending: it has not finished joining"
+            found.problems.append(Finding(text, cure, member.address, Fact.WRONGLY_LISTED))
         elif node is None and member.state.phase not in (Phase.LEAVING, Phase.UNKNOWN):  # these may have left dqlite
-            found.mismatched.add(member.address)
-            found.problems.append(f"{application.title} lists {_named(member)}, but dqlite does not. {cure}")
+            found.note_mismatch(
+                member.address, f"{application.title} lists {_named(member)}, but dqlite does not", cure
+            )
     for node in nodes:
         if not any(is_same(member, node) for member in found.members):
-            found.mismatched.add(node.address)
             cure = application.cure_for_unlisted(node.address, _name_of_leader(found, view))
-            found.problems.append(f"dqlite lists {node.address}, but {application.title} does not. {cure}")
+            found.note_mismatch(node.address, f"dqlite lists {node.address}, but {application.title} does not", cure)
 
 
 def _compare_with_this_machine(found: MemberFindings, application: Application, view: View) -> None:
@@ -124,17 +130,17 @@ def _compare_with_this_machine(found: MemberFindings, application: Application, 
     for address, member in in_table.items():
         if address in in_dqlite and address not in local and not member.is_pending:
             found.mismatched.add(address)
-            found.problems.append(f"{what} lacks the member {_named(member)}. {_how_to_restart(application, view)}")
+            found.problems.append(_outdated_here(f"{what} lacks the member {_named(member)}", application, view))
     for address, member in local.items():
         if address not in in_dqlite and address not in in_table:
             found.mismatched.add(address)
-            cure = _how_to_restart(application, view)
-            found.problems.append(f"{what} lists {_named(member).strip()}, which is not a member. {cure}")
+            text = f"{what} lists {_named(member).strip()}, which is not a member"
+            found.problems.append(_outdated_here(text, application, view))
             if member.name:
                 found.named.append(member.name)
 
 
-def _how_to_restart(application: Application, view: View) -> str:
+def _outdated_here(text: str, application: Application, view: View) -> Finding:
     """All machines may print this at the same time. A strict drain lets only one of them go ahead."""
     service = application.service(application.home).with_quorum()
     if len(view.voters) > view.quorum:  # otherwise, even one restart stops the cluster
@@ -145,7 +151,8 @@ def _how_to_restart(application: Application, view: View) -> str:
     # The list comes from the leader's heartbeats, so the fault may be on any machine.
     cure = f"Restart one member at a time. {service.restart_advice('Here, run')}"
     restart = advise_restart(view, here, cure, is_fault_seen=False)
-    return f"Heartbeats correct that within a minute. The rest applies only if they do not. {restart}"
+    step = f"Heartbeats correct that within a minute. The rest applies only if they do not. {restart}"
+    return Finding(text, step, here.address if here else "", Fact.NEEDS_RESTART)
 
 
 def _compare_versions(found: MemberFindings, application: Application, membership: Membership, view: View) -> None:
@@ -172,9 +179,8 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
         sql = application.upgrade_sql(membership.tables, member, newest)
         if sql and not _answers(member, view):
             cure += f" If it is gone for good, run: {application.dqshell(application.database, sql)}"
-        found.problems.append(
-            f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}. {cure}"
-        )
+        text = f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}"
+        found.problems.append(Finding(text, cure, member.address))
 
 
 def _check_certificates(found: MemberFindings, application: Application) -> None:
@@ -196,8 +202,8 @@ def _check_certificates(found: MemberFindings, application: Application) -> None
             found.unchecked.append(f"{what}: it cannot be read")
             continue
         remove = application.how_to_remove(member.name, member.address, is_lost=True)
-        cure = f"The others refuse its new connections. To let it join again with a new one, {remove}"
-        found.note_expiry(what, found.days[member.name], cure)
+        cure = f"The others refuse its new connections. To renew it, the member must join again. First {remove}"
+        found.note_expiry(what, found.days[member.name], cure, member.address)
 
 
 def _check_heartbeats(found: MemberFindings, application: Application, view: View) -> None:
@@ -209,10 +215,10 @@ def _check_heartbeats(found: MemberFindings, application: Application, view: Vie
         )
     down = [member for member in found.offline if not _answers(member, view)]
     if down:
-        found.problems.append(_count_as_offline(down, application))
+        found.problems.append(Finding(_count_as_offline(down, application)))
     answering = [member for member in found.offline if member not in down]
     if answering:
-        found.problems.append(f"{_count_as_offline(answering, application)}. {_why_offline(answering, found, view)}")
+        found.problems.append(Finding(_count_as_offline(answering, application), _why_offline(answering, found, view)))
 
 
 def _check_phases(found: MemberFindings, application: Application) -> None:
@@ -222,10 +228,11 @@ def _check_phases(found: MemberFindings, application: Application) -> None:
         restore = application.how_to_run(application.restore_command(member.name))
         if phase is Phase.UNKNOWN:
             found.unchecked.append(f"whether {member.name} is in service: it {member.state.absence}")
-        elif phase is Phase.EVACUATED:
-            found.warnings.append(f"{text}. When its maintenance is over, {restore}")
         elif phase is not Phase.IN_SERVICE:
-            found.warnings.append(f"{text}. Take no other member down until {application.title} has finished that")
+            step = f"Take no other member down until {application.title} has finished that"
+            if phase is Phase.EVACUATED:
+                step = f"When its maintenance is over, {restore}"
+            found.warnings.append(Finding(text, step, member.address, Fact.IN_MAINTENANCE))
 
 
 def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:

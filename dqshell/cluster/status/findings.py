@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from itertools import permutations
 
 from ...driver.routing.absent import run_health_on
+from ...driver.routing.finding import Finding
 from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
 
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
@@ -52,10 +53,10 @@ class Findings:
         return len(set(self.leaders)) > 1
 
     @property
-    def problems(self) -> list[str]:
+    def problems(self) -> list[Finding]:
         """The findings, with where to look for their causes."""
-        failures = [f"{self.failure(address)}. {self.advice(address)}" for address in self.failed]
-        return [*failures, *self.unheard()]
+        failures = [Finding(self.failure(address), self.advice(address), address) for address in self.failed]
+        return [*failures, *map(Finding, self.unheard())]
 
     def failure(self, address: str) -> str:
         """What happened to a node that has `failed`."""

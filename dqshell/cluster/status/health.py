@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import zip_longest
+from dataclasses import replace
 
-from ...driver import SPARE, STANDBY, VOTER
+from ...driver import STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
 from ...driver.routing.absent import run_health_on
-from ...driver.routing.cluster_identity import keys
-from ...driver.routing.no_leader import ELECTION, nobody_elected
+from ...driver.routing.finding import Fact, Finding
+from ...driver.routing.next_steps import choose
+from ...driver.routing.outage import ELECTION_SECONDS
+from ...driver.transport.dial import HOW_TO_RENEW
 from ...system.shell_command import shell_command
 from ...wording import counted
-from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
+from .absences import about_absence, how_to_stop
+from .agreement import about, about_several_clusters, contradictions, outdated
 from .findings import Findings
-from .hints import hint_for
+from .health_findings import HealthFindings
 from .node import Node, View
 from .quorum import Member, Standing
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
-EXPIRY_WARNING_DAYS = 30.0  # days before its expiry when a certificate causes a warning
 
 
 class Health:
@@ -39,36 +41,48 @@ class Health:
         leaderless: float = 0.0,
         write_problem: str = "",
         proof: Findings | None = None,
+        *,
+        gathered: HealthFindings | None = None,
+        names: Mapping[str, str] | None = None,
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
-        `proof`: what passing the leadership around has shown."""
+        `proof`: what passing the leadership around has shown. `gathered`: what was found beyond the answers of the
+        nodes. `names`: the application's names for the nodes, by address."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
         self.standing = _standing(view, proof)
-        self._view = view
         self._numbers = _numbers(view, self.standing)
         self._may_have_quorum = self.standing.works or _quorum_is_unknown(view)
         self._is_known = view.authority is not None
-        self._names: Mapping[str, str] = {}
-
-        self._problems = list(_problems(view, max_latency, leaderless))
-        if write_problem:
-            self._problems.append(Remark(write_problem))
-        if proof is not None:
-            # Its problems begin with one for each node that has failed.
-            self._problems += [Remark(*pair) for pair in zip_longest(proof.problems, proof.failed, fillvalue="")]
+        self._names = names or {}
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._drains = list(_about_drained_members(view))
-        told = self.problems
-        self._warnings = [remark for remark in _warnings(view, listed) if remark.text not in told]
 
-    def add(self, problems: Sequence[str], warnings: Sequence[str], names: Mapping[str, str]) -> None:
-        """Add what was found in other ways. `names`: the application's names for the nodes, by address."""
-        self._problems += map(Remark, problems)
-        self._warnings += map(Remark, warnings)
-        self._names = names
+        found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
+        for node in view.nodes:
+            if node.certificate_days is not None:
+                found.note_expiry(f"the certificate of {node.address}", node.certificate_days, HOW_TO_RENEW)
+        if write_problem:
+            found.problems.append(Finding(write_problem))
+        if proof is not None:
+            found.problems += proof.problems
+        if gathered is not None:
+            found.extend(gathered)
+        self._choose_steps(found, view, leaderless)
+
+    def _choose_steps(self, found: HealthFindings, view: View, leaderless: float) -> None:
+        outage = None if self.is_confirmed else view.outage(leaderless)
+        if outage is not None and self.named_leader is None:
+            found.problems = outage.conflicts() + found.problems
+        # A conflict is said once, and first, because `health -q` shows only one problem. The last one knows the most.
+        conflicts = [problem for problem in found.problems if problem.fact is Fact.CONFLICT]
+        problems = conflicts[-1:] + [problem for problem in found.problems if problem not in conflicts]
+        chosen = list(map(self._with_name, choose([*problems, *found.warnings, *how_to_stop(view)], outage)))
+        self._problems = [problem for problem in chosen[: len(problems)] if problem.text]
+        self._warnings = [warning for warning in chosen[len(problems) :] if warning.text]
+        self._hints = [finding.hint for finding in chosen if finding.step and not finding.text]
 
     @property
     def state(self) -> str:
@@ -80,20 +94,40 @@ class Health:
 
     @property
     def problems(self) -> list[str]:
-        return [self._with_name(remark) for remark in self._problems]
+        """Each with its step, but for that of an absent node: a probe repeats it during every reboot."""
+        return [problem.text if problem.fact is Fact.ABSENT else str(problem) for problem in self._problems]
 
     @property
     def warnings(self) -> list[str]:
-        return [self._with_name(remark) for remark in self._warnings]
+        return list(map(str, self._warnings))
 
     @property
     def hint(self) -> str:
-        """What to do about the nodes that do not take part, unless a problem says that; or ""."""
-        return hint_for(self._view, self.problems)
+        """The first step that the `problems` lack; or ""."""
+        steps = [problem.step for problem in self._problems if problem.fact is Fact.ABSENT and problem.step]
+        return next(iter([*steps, *self._hints]), "")
 
-    def _with_name(self, remark: Remark) -> str:
-        name = self._names.get(remark.subject)
-        return f"{name}: {remark.text}" if name and remark.subject else remark.text
+    def remarks(self) -> Iterator[tuple[str, str]]:
+        """The problems, hints and warnings for a person, each with its label. A drain explains an absence."""
+        drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
+        for problem in self._problems:
+            if problem.fact not in (Fact.CONFLICT, Fact.ABSENT):
+                yield "problem", str(problem)
+                continue
+            cause = drains.pop(problem.node, problem)
+            yield "problem", cause.text
+            if step := cause.step or problem.step:
+                yield "hint", step
+        yield from (("hint", hint) for hint in self._hints)
+        for warning in self._warnings:
+            if warning.fact is not Fact.DRAINED or warning.node in drains:
+                yield "warning", str(warning)
+
+    def _with_name(self, finding: Finding) -> Finding:
+        name = self._names.get(finding.node)
+        if name and finding.node and finding.text.startswith(finding.node):
+            return replace(finding, text=f"{name}: {finding.text}")
+        return finding
 
     @property
     def summary(self) -> str:
@@ -103,7 +137,7 @@ class Health:
     def __str__(self) -> str:
         """One line with the first problem. It also names the drained nodes, because the numbers still count them,
         and those that are in danger."""
-        line = "; ".join([self.summary, *map(self._with_name, self._drains)])
+        line = "; ".join([self.summary, *(self._with_name(drain).text for drain in self._drains)])
         if not self._problems:
             return line
         first, *others = self.problems
@@ -176,81 +210,77 @@ def _numbers(view: View, standing: Standing) -> str:
 # Problems.
 
 
-def _problems(view: View, max_latency: float | None, leaderless: float) -> Iterator[Remark]:
+def _problems(view: View, max_latency: float | None, leaderless: float) -> Iterator[Finding]:
     """The problems of the cluster as a whole come first, because `health -q` shows only one."""
     leadership = _leadership_problem(view, leaderless)
     if leadership is not None:
         yield leadership
-    several = several_clusters(view)
-    if several:
-        yield Remark(several, leaders(view)[0].address)
-    elif leadership is None and view.leader is not None and len(view.voters) == 2:
-        yield Remark("there are 2 voters, and if one of them fails, nobody can write: add a third, or remove one")
+    several = about_several_clusters(view)
+    yield from several
+    if not several and leadership is None and len(view.voters) == 2:
+        yield Finding("there are 2 voters, and if one of them fails, nobody can write", _how_to_get_a_third(view))
     for node in view.nodes:
-        problem = _node_problem(node, view, max_latency, has_own_cluster=bool(several) and node.claims_to_lead)
-        if problem:
-            yield about(node, problem)
+        has_own_cluster = several and node.claims_to_lead and not node.is_leader  # which is reported above
+        if not has_own_cluster and (problem := _node_problem(node, view, max_latency)):
+            yield problem
     for node in view.nodes:
         if node.restart_reason and node.is_online:
-            yield about(node, f"must be restarted: {node.restart_reason}. {_how_to_restart(node, view)}")
-    for node in view.nodes:
-        if node.certificate_days is not None and node.certificate_days < 0:
-            yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
+            text = f"must be restarted: {node.restart_reason}"
+            yield about(node, text, _how_to_restart(node, view), Fact.NEEDS_RESTART)
 
 
-def _leadership_problem(view: View, leaderless: float) -> Remark | None:
+def _leadership_problem(view: View, leaderless: float) -> Finding | None:
     if view.authority is None:
-        return None  # no node knows of a cluster
+        return Finding("", fact=Fact.NO_LEADER)  # the summary says that no node knows of a cluster
     if error := view.out_of_reach():
         assert view.unreached_leader is not None
-        return Remark(f"{error.message}. {error.advice}", view.unreached_leader.address)
+        return Finding(error.message, error.advice or "", view.unreached_leader.address, Fact.OUT_OF_REACH)
     if _lacks_tunnels(view):
-        return Remark(f"this machine does not reach a majority of the voters. {view.tunnels_needed}")
-    if view.leader is None and _cannot_ask_enough(view):
-        return Remark(f"no leader was found, because too few voters can be asked: {for_a_majority(view)}")
+        return Finding("this machine does not reach a majority of the voters", view.tunnels_needed)
     if view.leader is None:
-        return Remark(nobody_leads(view, leaderless))
+        return Finding(_why_nobody_leads(view, leaderless), fact=Fact.NO_LEADER)
     if not view.leader_is_confirmed:
-        problem = "says that it leads, but no majority of the voters agrees"
-        if not answering(view).works:
-            problem += f": {for_a_majority(view)}"
-        return about(view.leader, problem)
+        text = f"{view.leader.address} says that it leads, but no majority of the voters agrees"
+        return Finding(text, fact=Fact.NO_LEADER)
     if view.leader.role != VOTER:
-        return about(view.leader, f"leads, though it is a {view.leader.role_name}: transfer the leadership")
+        return about(view.leader, f"leads, though it is a {view.leader.role_name}", "transfer the leadership")
     return None
 
 
-def _node_problem(node: Node, view: View, max_latency: float | None, has_own_cluster: bool) -> str:
-    """What is wrong with a node, as the part of a sentence after its address; "" if nothing is.
+def _why_nobody_leads(view: View, seconds: float) -> str:
+    standing = answering(view)
+    if _cannot_ask_enough(view):
+        return "no leader was found, because too few voters can be asked"
+    if not standing.works:
+        return "there is no leader, because too few voters are online"
+    if seconds < ELECTION_SECONDS:
+        return "there is no leader: an election may be in progress"
+    voters = f"{standing.online} of {standing.voters} voters"
+    return f"there has been no leader for {seconds:.0f} s or longer, though {voters} answer"
 
-    `has_own_cluster`: it is reported as the leader of another cluster, which is why it does not count in this one.
-    """
+
+def _how_to_get_a_third(view: View) -> str:
+    candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
+    if not candidates or view.application is not None:  # an application assigns the roles itself
+        return "add a third, or remove one"
+    return f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', candidates[0].address, 'voter')}"
+
+
+def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding | None:
     if node.is_replaced:
-        if has_own_cluster:
-            return ""
-        if view.leader is None:
-            return f"does not answer: {node.error}"
-        return f"does not answer: {node.error}. Remove it, then add the node that runs there"
+        step = "Remove it, then add the node that runs there"
+        return about(node, f"does not answer: {node.error}", step, Fact.WRONGLY_LISTED)
     if node.error is not None:
         is_only_a_given_address = node.role is None and view.authority is not None
-        return "" if is_only_a_given_address else f"{_absence(node, view)}: {node.error}"
+        return None if is_only_a_given_address else about_absence(node, view)
     if node.awaits_data:
-        return (
-            "is a stand-by, but has not received the cluster's data yet. A new one needs some time for that. If it "
-            f"stays so, {run_health_on([node.address])}, and read the node's log"
-        )
+        step = f"A new one needs some time for that. If it stays so, {run_health_on([node.address])}, and read its log"
+        return about(node, "is a stand-by, but has not received the cluster's data yet", step)
     if node in view.cut_off and (view.leader or view.unreached_leader):
-        return "" if has_own_cluster else f"answers, but {node.said}, so its vote does not count"
+        return about(node, f"answers, but {node.said}, so its vote does not count")
     if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
-        return f"took {node.latency:.1f} ms to answer, more than {max_latency:g}"
-    return ""
-
-
-def _absence(node: Node, view: View) -> str:
-    absent = view.absent([node])
-    if absent.rejecting:
-        return "is running, but rejects this machine"
-    return "answers, but cannot be asked" if absent.unusable else "does not answer"
+        return about(node, f"took {node.latency:.1f} ms to answer, more than {max_latency:g}")
+    return None
 
 
 def _how_to_restart(node: Node, view: View) -> str:
@@ -267,56 +297,17 @@ def _how_to_restart(node: Node, view: View) -> str:
     if sum(bool(other.restart_reason) for other in view.nodes) > 1:
         steps.append("Take only one node down at a time.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
-    return " ".join(steps)
-
-
-def nobody_leads(view: View, seconds: float) -> str:
-    """Say that there is no leader, why, and what would help. `seconds`: for how long at least."""
-    standing = answering(view)
-    if not standing.works:
-        return f"there is no leader, because too few voters are online: {for_a_majority(view)}"
-    if seconds < ELECTION:
-        return "there is no leader: an election may be in progress"
-    lists = {node.address: node.members for node in view.voters if node.is_online}
-    return (
-        f"there has been no leader for {seconds:.0f} s or longer, though {standing.online} of {standing.voters} voters "
-        f"answer. {nobody_elected([node.address for node in view.voters], lists, view.absent(view.voters))}"
-    )
-
-
-def for_a_majority(view: View) -> str:
-    """How to get a majority of the voters back."""
-    if successor := next((node for node in view.voters if node.is_stranger and _keeps_a_member(node, view)), None):
-        # A recovery from a removed node would lose all that was written since.
-        return (
-            f"first check whether the nodes that answer were removed, and the cluster goes on at {successor.address}: "
-            f"`{shell_command('dqshell', 'health', '-s', successor.address)}`"
-        )
-    down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
-    remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
-    spares = [node.address for node in view.nodes if node.role == SPARE]
-    absent = view.absent(view.voters)
-    if absent.possible_nodes or sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
-        return absent.how_to_get_back(remaining, spares)
-    from ...driver.routing.last_resort import how_to_recover  # seldom needed, and it loads all applications
-
-    return f"form a new cluster, because too many voters have lost their data: {how_to_recover(remaining, spares)}"
-
-
-def _keeps_a_member(stranger: Node, view: View) -> bool:
-    """Whether it has a leader, and lists one of our members. Then it may be our cluster, and our list may be old."""
-    ours = {(node.id, node.address) for node in view.nodes}
-    return bool(stranger.named_leader) and not ours.isdisjoint(keys(stranger.members))
-
-
-def about_expiry(days: float) -> str:
-    return f"expired {-days:.0f} days ago" if days < 0 else f"expires in {days:.0f} days"
+    advice, application = " ".join(steps), view.application
+    if application is None or not application.home:  # which tells how it is installed
+        return advice
+    command = application.service(application.home).restart_advice("It needs no reboot. On its machine, run")
+    return f"{advice.removesuffix('.')}. {command}".rstrip()
 
 
 # Warnings.
 
 
-def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
+def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
     members = view.members()
     yield from _about_the_number_of_voters(members)
     yield from _about_failure_domains(view.voters)
@@ -324,36 +315,34 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
     yield from _about_releases(view)
     roles = {member.role for member in members}
     if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
-        yield Remark("there is no stand-by that could replace a voter immediately")
+        yield Finding("there is no stand-by that could replace a voter immediately")
     cut_off = [about(node, node.said) for node in view.cut_off]  # these are problems
-    yield from (remark for remark in contradictions(view) if remark not in cut_off)
+    yield from (finding for finding in contradictions(view) if finding not in cut_off)
     if view.authority is not None:
-        yield from map(Remark, outdated(view.authority.members, listed))
+        yield from map(Finding, outdated(view.authority.members, listed))
     for node in view.nodes:
         if node.has_unknown_role:
             yield about(node, f"has a role that is {node.role_name}, and is not counted as a voter")
-        if node.certificate_days is not None and 0 <= node.certificate_days < EXPIRY_WARNING_DAYS:
-            yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
 
 
-def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Remark]:
+def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Finding]:
     voters = [member for member in members if member.role == VOTER]
     if len(voters) > 2 and len(voters) % 2 == 0:
-        yield Remark(f"{len(voters)} voters tolerate no more failures than {len(voters) - 1}")
+        yield Finding(f"{len(voters)} voters tolerate no more failures than {len(voters) - 1}")
     if len(voters) == 1 and len(members) > 1:  # as after a recovery
         others = [member.address for member in members if member.role != VOTER and member.online]
         # Two voters are no better than one.
         advice = f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node"
-        yield Remark(f"if {voters[0].address} fails, nobody can write: it is the only voter. {advice}")
+        yield Finding(f"if {voters[0].address} fails, nobody can write: it is the only voter", advice)
 
 
-def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Remark]:
+def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Finding]:
     domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the application tells
     if len(voters) > 1 and len(domains) == 1 and None not in domains:
-        yield Remark(f"all voters are in the same failure domain, {voters[0].domain_name}")
+        yield Finding(f"all voters are in the same failure domain, {voters[0].domain_name}")
 
 
-def _about_drained_members(view: View) -> Iterator[Remark]:
+def _about_drained_members(view: View) -> Iterator[Finding]:
     without_them = Standing(one.changed(online=one.online and not one.drained) for one in view.members())
     for node in view.nodes:
         if not node.is_drained or node.role is None:
@@ -369,7 +358,7 @@ def _about_drained_members(view: View) -> Iterator[Remark]:
         yield about(node, text)
 
 
-def _about_releases(view: View) -> Iterator[Remark]:
+def _about_releases(view: View) -> Iterator[Finding]:
     groups = [f"{', '.join(addresses)} ({release})" for release, addresses in view.releases.items()]
     if len(groups) > 1:
-        yield Remark(f"the nodes run different releases of dqlite: {'; '.join(groups)}. Upgrade the older ones")
+        yield Finding(f"the nodes run different releases of dqlite: {'; '.join(groups)}", "Upgrade the older ones")

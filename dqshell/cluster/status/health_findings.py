@@ -1,23 +1,25 @@
-"""Collect what an examination finds beyond the answers of the nodes."""
+"""Collect what an examination finds."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from .health import EXPIRY_WARNING_DAYS, about_expiry
+from ...driver.routing.finding import Finding
+
+EXPIRY_WARNING_DAYS = 30.0  # days before its expiry when a certificate causes a warning
 
 
 @dataclass
 class HealthFindings:
-    """Findings of any kind, each as a text for the operator.
+    """Findings of any kind.
 
     problems   what is wrong now; one of them makes the cluster degraded
     warnings   what could become a problem
     unchecked  what could not be checked, and why. All that dqshell does not understand belongs here
     """
 
-    problems: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    problems: list[Finding] = field(default_factory=list)
+    warnings: list[Finding] = field(default_factory=list)
     unchecked: list[str] = field(default_factory=list)
 
     def extend(self, other: HealthFindings) -> None:
@@ -25,8 +27,8 @@ class HealthFindings:
         self.warnings += other.warnings
         self.unchecked += other.unchecked
 
-    def note_expiry(self, what: str, days: float, cure: str) -> None:
+    def note_expiry(self, what: str, days: float, cure: str, node: str = "") -> None:
         if days < 0:
-            self.problems.append(f"{what} {about_expiry(days)}. {cure}")
+            self.problems.append(Finding(f"{what} expired {-days:.0f} days ago", cure, node))
         elif days < EXPIRY_WARNING_DAYS:
-            self.warnings.append(f"{what} {about_expiry(days)}")
+            self.warnings.append(Finding(f"{what} expires in {days:.0f} days", node=node))

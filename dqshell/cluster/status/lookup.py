@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from ...driver import Connection, Listener, Search, ServerInfo
 from ...driver.routing.known_cluster import KnownCluster
+from ...driver.routing.next_steps import advice_without_leader
 from ...driver.routing.remembered_members import search_with_others
 from ...errors import NoLeader
 from ...system.shell_command import shell_command
@@ -42,7 +43,7 @@ class Leadership:
     def no_leader(self) -> NoLeader:
         """The error to raise if there is no `leader`. In that case, every node was awaited."""
         view = self._view
-        return view.out_of_reach() or NoLeader(why_no_leader(view), view.report())
+        return view.out_of_reach() or NoLeader(why_no_leader(view), view.report(), advice_without_leader(view.outage()))
 
 
 def look_at_all(listener: Listener, target: Target, *, needs_members: bool = True) -> View:
@@ -55,7 +56,7 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
     wait_rule = once_led(_SHARE_OF_TIMEOUT * target.network.timeout)
     view = _look(target, listener, wait_rule, with_releases=True)
     if needs_members and view.authority is None:
-        raise NoLeader(view.no_members, view.report(), view.how_to_connect)
+        raise NoLeader(view.no_members, view.report(), advice_without_leader(view.outage()))
     return view
 
 

@@ -15,9 +15,10 @@ from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
 from ...driver.routing.absent import Absent
 from ...driver.routing.cluster_identity import about_stranger
-from ...driver.routing.no_leader import how_to_reach, only_unlisted, otherwise, out_of_reach
+from ...driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
+from ...driver.routing.outage import Outage
 from ...driver.transport.via import Via
-from ...errors import Error, InterfaceError, NoLeader, Unavailable
+from ...errors import Error, InterfaceError, NoLeader
 from ...wording import listed
 from .naming import SELF, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
@@ -233,15 +234,18 @@ class View:
         """The advice for members that may be busy or frozen, or that reject us; "" if there is none."""
         return self.absent(self._listed).about_those_not_down()
 
-    @property
-    def how_to_connect(self) -> str:
-        """The advice if no node answers, so that the way to them may be wrong; "" if there is none."""
-        absent = self.absent(self._listed)
-        for node in self.nodes:
-            if isinstance(node.error, Unavailable) and node.error.advice:
-                rejection = absent.about_answers() if absent.rejecting else ""
-                return " ".join(filter(None, [rejection, node.error.advice, otherwise(absent.about_silence())]))
-        return self.about_silence
+    def outage(self, seconds: float = 0.0) -> Outage:
+        """The answers, as the advice needs them if no leader is confirmed. `seconds`: for how long nobody has led."""
+        strangers = [node for node in self.nodes if node.is_stranger or node.is_replaced]
+        return Outage(
+            members=[ServerInfo(member.id, member.address, member.role) for member in self.members()],
+            lists={node.address: node.members for node in self.nodes if node.is_online},
+            errors={node.address: node.error for node in self.nodes if node.error and not node.is_replaced},
+            strangers={node.address: node.members for node in strangers},
+            led=[node.address for node in strangers if node.named_leader],
+            seconds=seconds,
+            via=self.via,
+        )
 
     def followers(self, leader: Node) -> int:
         """How many voters name this node as the leader, itself included."""

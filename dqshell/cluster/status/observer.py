@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ...driver import VOTER, Listener
+from ...driver.routing.next_steps import advice_without_leader
 from ...errors import NoLeader
 from ...system.deadline import Deadline
 from .countdown import Countdown
@@ -114,6 +115,7 @@ class Observer:
                 raise view.out_of_reach() or NoLeader(
                     f"no leader within {self.countdown.seconds:g} s that a majority of the voters confirms",
                     view.report(),
+                    advice_without_leader(view.outage()),
                 )
 
 

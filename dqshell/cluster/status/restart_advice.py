@@ -8,7 +8,7 @@ advised at once only for a fault that was seen on that very node.
 from __future__ import annotations
 
 from ...driver import VOTER
-from ...system.shell_command import remote_command
+from ...driver.routing.absent import health_elsewhere
 from ...wording import listed
 from .node import Node, View
 from .quorum import Standing
@@ -25,7 +25,8 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     members = view.members()
     if is_fault_seen or len(members) == 1:
         return f"The cluster tolerates no failure, so it is down during the restart. {advice}"
-    first = f"First run `{health_elsewhere(view)}` on the other machines, and mend what it finds there"
+    health = health_elsewhere(view.application.name if view.application else "")
+    first = f"First run `{health}` on the other machines, and mend what it finds there"
     away = [one.address for one in members if one.role == VOTER and (one.drained or not one.online)]
     if away:
         return (
@@ -34,12 +35,6 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
         )
     # With one or two voters, no better moment will come.
     return f"The cluster tolerates no failure, so it is down during a restart. {first}. If it finds nothing: {advice}"
-
-
-def health_elsewhere(view: View) -> str:
-    """The command `health` for another member's machine. That has its own files, so only the application is named."""
-    application = view.application
-    return remote_command("dqshell", "health", *(("-C", application.name) if application and application.name else ()))
 
 
 def _stops_the_cluster(view: View, node: Node | None) -> bool:

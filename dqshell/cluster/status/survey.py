@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo
+from ...driver.routing.next_steps import advice_without_leader
 from ...errors import NoLeader, Refused, TimedOut
 from ...system.deadline import Deadline
 from ...system.shell_command import shell_command
 from .agreement import leaders, several_clusters
-from .health import answering, for_a_majority
+from .health import answering
 from .node import Node, View
 from .observer import Observer
 from .probe import look
@@ -38,7 +39,7 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
     if _lacks_majority(view) and not patient:
         if not view.voters:
             raise NoLeader(view.no_members, view.report())
-        advice = f"Nothing can be changed without a majority of the voters: {for_a_majority(view)}."
+        advice = advice_without_leader(view.outage(), "Nothing can be changed without a majority of the voters")
         raise NoLeader(str(answering(view)), view.report(), advice=advice)
     if not view.leader_is_confirmed:
         view = observer.look_with_leader()

@@ -186,6 +186,7 @@ def health(
     request = health_check.Request(prove=prove, max_latency=max_latency, directory=directory)
     # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
     request.is_probe = format == _PROMETHEUS or quiet
+    request.has_advice = format != _PROMETHEUS
     if write:
         request.write_to = database or call.database
         if not request.write_to:

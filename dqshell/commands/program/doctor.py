@@ -213,7 +213,7 @@ def _check_cluster(call: Call) -> Finding:
     except Error as error:
         return Finding(BAD, error.message, error.advice)
     view = look_at_all(call.console, target, needs_members=False)
-    examination = Examination(call, view, gather(call, view, Scope()))
+    examination = Examination(call, view, gather(call, view, Scope(reads_stopped_node=not view.leader_is_confirmed)))
     health = examination.health
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if health.state == GREEN:

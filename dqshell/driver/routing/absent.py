@@ -16,7 +16,7 @@ it must be neither started nor left out by `recover`. The same holds for a node 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
 from ...system.shell_command import GIVEN, remote_command
@@ -44,11 +44,15 @@ def answer_in(error: Error | None) -> Answered | None:
     return None
 
 
+def health_elsewhere(application: str = "") -> str:
+    """The command `health` for another member's machine. That has its own files, so only the cluster is named."""
+    name = application or GIVEN.values.get("cluster")
+    return remote_command("dqshell", "health", *(["-C", name] if name else []))
+
+
 def run_health_on(addresses: Sequence[str]) -> str:
     """The advice to look at these nodes from their own machines, without a capital and a full stop."""
-    name = GIVEN.values.get("cluster")
-    command = remote_command("dqshell", "health", *(["-C", name] if name else []))
-    return f"run `{command}` on the {plural(len(addresses), 'machine', 'machines')} of {listed(addresses)}"
+    return f"run `{health_elsewhere()}` on the {plural(len(addresses), 'machine', 'machines')} of {listed(addresses)}"
 
 
 class Absent:
@@ -89,6 +93,9 @@ class Absent:
                     self.busy.append(address)
             else:
                 self.down.append(address)
+
+    def __len__(self) -> int:
+        return len(self.down) + len(self.silent) + len(self.unusable)
 
     def about_silence(self) -> str:
         """What the silent nodes are, and what helps, in whole sentences; "" if there is none."""
@@ -138,15 +145,17 @@ class Absent:
         """The advice for the unusable and the silent nodes, in whole sentences; "" if there is none."""
         return f"{self.about_answers()} {self.about_silence()}".strip()
 
-    def how_to_get_back(self, remaining: Sequence[str] | None = None, spares: Sequence[str] = ()) -> str:
-        """The advice for all of them, without a capital and a full stop. With the `remaining` members, which answer,
-        it includes the last resort. `spares`: which members are spares."""
+    def how_to_get_back(self, faulty: Collection[str]) -> str:
+        """The advice for all of them, without a capital and a full stop. `faulty` nodes cannot simply be started."""
         if self.rejecting:
             # If this member was left out by a recovery, those that are down may be, too, and would form a majority.
             return f"change nothing yet. {self.about_those_not_down()}".removesuffix(".")
         steps = []
         if self.down:
-            steps.append(f"start {' and '.join(self.down)}.{self._about_tunnels(self.down)}")
+            actions = [f"mend the fault of {address}" for address in self.down if address in faulty]
+            if sound := [address for address in self.down if address not in faulty]:
+                actions.append(f"start {' and '.join(sound)}")
+            steps.append(f"{', and '.join(actions)}.{self._about_tunnels(self.down)}")
         elif self.unusable:
             steps.append("change nothing yet.")
         else:
@@ -159,34 +168,10 @@ class Absent:
                 f"If {' or '.join(self._unreached)} is running already, it is cut off, or has long been busy or "
                 "frozen: check the network, and restart it only if it does not answer on its own machine either."
             )
-        if remaining is not None and not (self.silent or self.possible_nodes):
-            steps.append(_if_lost([*self.down, *self.other_programs], remaining, spares))
         return " ".join(steps).removesuffix(".")
-
-    def beside_empty_nodes(self, empty: Sequence[str]) -> str:
-        """The advice if only these nodes answer, which know no members, in whole sentences."""
-        cure = "start its voters, and name them as servers"
-        if self.down or self.silent or self.unusable:
-            cure = self.how_to_get_back()
-        return (
-            f"{' and '.join(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and "
-            f"cannot take over. To reach the cluster, {cure}. If all voters are lost for good, you need a backup or "
-            "an archive."
-        )
 
     def _about_tunnels(self, addresses: Sequence[str]) -> str:
         ends = [self._via.routes[address] for address in addresses if address in self._via.routes]
         if not ends:
             return ""
         return f" Check the {plural(len(ends), 'tunnel', 'tunnels')} at {' and '.join(ends)} first."
-
-
-def _if_lost(down: Sequence[str], remaining: Sequence[str], spares: Sequence[str]) -> str:
-    """The alternative to starting these voters. `remaining` are the members that answer."""
-    from .last_resort import how_to_recover  # seldom needed, and it loads all applications
-
-    they_are = plural(len(down), "it is", "they are")
-    lost = "The last changes may be lost"
-    if remaining and set(remaining) <= set(spares):
-        lost = "A spare gets no changes, so a backup or an archive may have much newer data"
-    return f"If {they_are} lost for good, {how_to_recover(remaining, spares)}. {lost}"

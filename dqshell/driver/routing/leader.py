@@ -17,10 +17,9 @@ from ...system.threads import Inbox, start_thread
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
 from ..node.connection import Connection
 from ..node.limits import patience
-from .cluster_identity import keys
-from .known_cluster import Census, KnownCluster, go_to
+from .known_cluster import Census, KnownCluster
 from .network import Network
-from .no_leader import FailedSearch, Verdict
+from .no_leader import Verdict, failed_search
 
 _log = Logger(__name__)
 
@@ -253,9 +252,4 @@ class Search:
         if census.in_other_clusters and census.members and not census.answering:
             return census.refusal(census.in_other_clusters[0])
         verdicts = {address: candidate.verdict for address, candidate in self._candidates.items()}
-        error = FailedSearch(verdicts, census.own, self.members, self._network.via).error(headline, seconds)
-        for stranger in census.in_other_clusters:
-            if not keys(census.members).isdisjoint(keys(census.strangers[stranger])):
-                advice = f"If the nodes that answer were removed, the cluster goes on at {stranger}. {go_to(stranger)}"
-                return NoLeader(error.message, error.report, advice)
-        return error
+        return failed_search(headline, seconds, verdicts, census, self.members, self._network.via)

@@ -26,6 +26,8 @@ _log = Logger(__name__)
 # Takes an address and a deadline (time.monotonic), returns a connected stream.
 Dial = Callable[[str, float], Stream]
 
+HOW_TO_RENEW = "Renew the certificate: put a new one and its key on every node that has it, and restart those."
+
 
 class NotAccepted(OSError):
     """The cause of an error if a connection was neither accepted nor refused in time."""

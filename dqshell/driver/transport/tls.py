@@ -20,7 +20,7 @@ from ...system import clock, small_files
 from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import Answered, OtherProgram, Rejected, Tls, connect, split_address
+from .dial import HOW_TO_RENEW, Answered, OtherProgram, Rejected, Tls, connect, split_address
 from .stream import Stream
 from .via import Via
 
@@ -320,6 +320,8 @@ class Client:
             hints.append(f"The node's own is {peer}.")
         if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
             hints.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
+        if self.own.days_left < 0:
+            hints.append("If they are right, renew our certificate.")
         return NodeUnreachable(
             f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
             node=address,
@@ -381,7 +383,7 @@ class Client:
             reason = f"it is not for {name!r}"
             remedy = "If this is the right node, use --server-name with a name in its certificate, or --pin."
         elif "expired" in reason:
-            remedy = "If this is the right node, --pin accepts its certificate regardless of dates."
+            remedy = f"{HOW_TO_RENEW} Until then, --pin accepts it regardless of dates, if this is the right node."
         elif "not yet valid" in reason:
             remedy = f"Check the clocks of both machines: here it is {certificate.today()}."
         return NodeUnreachable(

@@ -4,7 +4,6 @@ from contextlib import closing, nullcontext
 
 import pytest
 
-from dqshell.cluster.status.health import for_a_majority
 from dqshell.cluster.status.lookup import look_at_all
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
@@ -14,6 +13,7 @@ from dqshell.driver.routing.cluster_cache import Remembered
 from dqshell.driver.routing.cluster_identity import descends_from, same_cluster
 from dqshell.driver.routing.databases import find
 from dqshell.driver.routing.known_cluster import KnownCluster
+from dqshell.driver.routing.next_steps import advice_without_leader
 from dqshell.errors import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
 from dqshell.system import interrupts
@@ -322,7 +322,7 @@ def test_a_session_on_the_other_member_knows_the_first_node_alone_if_that_has_ke
 def test_a_node_that_may_have_been_removed_is_no_reason_for_a_recovery(land):
     land.run("A b", at="b")
     land.run("A", "a")
-    advice = for_a_majority(view_of(Target([address("b")], land.network)))
+    advice = advice_without_leader(view_of(Target([address("b")], land.network)).outage())
     assert (advice, "recover" in advice) == (Facts("removed", f"-s {address('a')}"), False)
     with pytest.raises(NoLeader) as caught:
         write(land, "b")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from time import time
 
+from ....driver.routing.finding import Fact, Finding
 from ....system.shell_command import shell_command
 from ....wording import ago
 from ...planning import drain_records
@@ -15,11 +16,12 @@ from .resume import why_not_go_on
 from .state import RunState, is_running, readable
 
 _SUDO_WITH_AGENT = f"sudo --preserve-env={AGENT}"
+_MAX_REBOOT_SECONDS = 3600.0  # a drained node that is down for longer may be gone for good
 
 
-def unfinished_maintenance(members: Members) -> Iterator[str]:
-    """Yield a warning for a rolling restart that has stopped, and for each other drained node that is back."""
-    yield from drain_records.warnings()
+def unfinished_maintenance(members: Members) -> Iterator[Finding]:
+    """Yield a warning for a rolling restart that has stopped, and for each other node that was drained here."""
+    yield from map(Finding, drain_records.warnings())
     state = readable(members)
     in_turn = ""
     # A run that would start over is not advised, because it would restart nodes a second time.
@@ -27,17 +29,29 @@ def unfinished_maintenance(members: Members) -> Iterator[str]:
         if state.turn is not None:
             in_turn = state.turn.address  # `undrain` would give the run up
         if (in_turn or state.restarted) and not is_running(members):
-            yield _how_to_continue(state)
-    yield from drain_records.about_the_absent(members, but=in_turn)
-    for member in drain_records.marked(members):
-        if member.drained and member.online and member.weight != DRAINED_WEIGHT and member.address != in_turn:
-            yield (
-                f"{member.address} was drained on this machine, and is back. If its maintenance is over, then on this "
-                f"machine run: {shell_command('dqshell', 'undrain', member.address)}"
+            yield _how_to_continue(state, in_turn)
+        elif any(member.address == in_turn and not member.answers for member in members):
+            yield Finding(
+                "", f"Wait for the rolling restart, which has drained {in_turn}.", in_turn, Fact.IN_MAINTENANCE
             )
+    for member in drain_records.marked(members):
+        if member.address == in_turn:
+            continue
+        drained = f"{member.address} was drained on this machine"
+        if not member.answers and (record := drain_records.readable(member, members)):
+            age = time() - record.when
+            step = f"When it is back, run this here:\n  {_undrain(member.address)}" if age < _MAX_REBOOT_SECONDS else ""
+            yield Finding(f"{drained} {ago(age)}, and is not back", step, member.address, Fact.DRAINED)
+        elif member.drained and member.online and member.weight != DRAINED_WEIGHT:
+            step = f"If its maintenance is over, then on this machine run: {_undrain(member.address)}"
+            yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE)
 
 
-def _how_to_continue(state: RunState) -> str:
+def _undrain(address: str) -> str:
+    return shell_command("dqshell", "undrain", address)
+
+
+def _how_to_continue(state: RunState, in_turn: str) -> Finding:
     place = f"at {state.turn.address}" if state.turn else f"after {state.restarted[-1]}"
     text = f"a rolling restart is unfinished: it stopped {place} {ago(time() - state.updated)}."
     words = state.words
@@ -49,4 +63,4 @@ def _how_to_continue(state: RunState) -> str:
     command = shell_command("dqshell", "rolling-restart", *words, *state.named)
     if state.has_agent and command.startswith("sudo "):
         command = _SUDO_WITH_AGENT + command.removeprefix("sudo")
-    return f"{text} To continue it on this machine, run: {command}"
+    return Finding(text, f"To continue it on this machine, run: {command}", in_turn, Fact.IN_MAINTENANCE)

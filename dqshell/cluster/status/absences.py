@@ -1,0 +1,53 @@
+"""Report the members that do not answer, with the commands that their application has for them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...driver.routing.absent import health_elsewhere
+from ...driver.routing.finding import Fact, Finding
+from ...system.shell_command import shell_command
+from .agreement import about
+from .node import Node, View
+
+
+def about_absence(node: Node, view: View) -> Finding:
+    """Nothing tells whether a member comes back. But one whose node answers anything, or is busy, is not gone."""
+    absent = view.absent([node])
+    state = "does not answer"
+    if absent.unusable:
+        state = "is running, but rejects this machine" if absent.rejecting else "answers, but cannot be asked"
+    step = absent.about_those_not_down() or f"Run `{health_elsewhere()}` on that machine to see why."
+    if not (absent.unusable or absent.accepting):
+        step += f" If it is gone for good, {_how_to_remove(node, view)}"
+    return about(node, f"{state}: {node.error}", step, Fact.ABSENT)
+
+
+def _how_to_remove(node: Node, view: View) -> str:
+    application = view.application
+    if application is not None:
+        command = application.remove_command(view.names().get(node.address, ""), node.address, is_lost=True)
+        if command:
+            return f"{application.how_to_run('', 'one of the other members').rstrip()}\n  {command}"
+        if application.manages:
+            return f"remove it with the commands of {application.title}."
+    return f"run this here:\n  {shell_command('dqshell', 'remove', node.address)}"
+
+
+def how_to_stop(view: View) -> Iterator[Finding]:
+    """The command with which a node is stopped in an outage. The obvious one may hang, or stop workloads."""
+    application = view.application
+    if view.leader_is_confirmed or application is None or not application.home:  # which tells how it is installed
+        return
+    service = application.service(application.home)
+    may_need_recovery = view.authority is not None and not view.majority_answers and view.unreached_leader is None
+    if view.absent(view.nodes).rejecting:
+        with_command = f", with `{service.stop}`" if service.stop else ""
+        step = (
+            f"Only if the others no longer list this member, stop it on this machine{with_command}. Then do not start "
+            f"it with this data again, but let it join as a new member. {service.stop_effect}"
+        )
+        yield Finding("", step.rstrip())
+    elif service.stop and may_need_recovery and not view.absent(view.voters).about_those_not_down():
+        stop = service.stop_advice("To stop a node, run on its machine")
+        yield Finding("", f"Stop the remaining nodes only for a recovery. {stop}")

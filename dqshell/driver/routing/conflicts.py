@@ -1,0 +1,65 @@
+"""Find lists of members that may belong to two clusters, as after a recovery or the return of a replaced node.
+
+No answer of a node tells which list is the newer one. Only their logs do, so nobody chooses a side here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from itertools import permutations
+
+from ...system.shell_command import remote_command
+from ...wire.messages import SPARE, VOTER, ServerInfo
+from ...wording import listed, plural
+from .cluster_identity import keys
+from .finding import Fact, Finding
+
+Lists = Mapping[str, Sequence[ServerInfo]]
+"""The members according to each node, by its address."""
+
+HOW_TO_CHOOSE = "To choose a side, see TWO CLUSTERS in `man dqshell-cluster`."
+
+
+def conflict(text: str, first: str = "") -> Finding:
+    """The finding that there may be two clusters. `first`: the sentences about what cannot wait."""
+    inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
+    step = (
+        f"{first} Start nothing. {HOW_TO_CHOOSE} First copy the data directory of every node to one machine, and "
+        f"compare the copies there:\n  {inspect}"
+    )
+    return Finding(text, step.lstrip(), fact=Fact.CONFLICT)
+
+
+def conflicts_in(lists: Lists) -> list[Finding]:
+    """A finding for the first two lists that conflict; nothing if none do."""
+    current = sorted(address for address in lists if _may_be_current(address, lists))
+    for one, other in permutations(current, 2):
+        if _contradicts(one, lists[one], lists[other]):
+            sides = f"{one} lists {_described(lists[one])}, but {other} lists {_described(lists[other])}"
+            return [conflict(f"the lists of members conflict, so there may be two clusters: {sides}")]
+    return []
+
+
+def voters_in(members: Sequence[ServerInfo]) -> list[str]:
+    return [member.address for member in members if member.role == VOTER]
+
+
+def _may_be_current(address: str, lists: Lists) -> bool:
+    """Leaders do not update spares. But a node that is the only voter by its own list needs no leader."""
+    own = keys(member for member in lists[address] if member.address == address)
+    spares = keys(member for members in lists.values() for member in members if member.role == SPARE)
+    return bool(own - spares) or voters_in(lists[address]) == [address]
+
+
+def _contradicts(address: str, own: Sequence[ServerInfo], other: Sequence[ServerInfo]) -> bool:
+    """Other roles alone are no conflict: applications change them whenever a node stops, and elections settle that."""
+    if keys(own).isdisjoint(keys(other)):
+        return False  # an unrelated cluster
+    if voters_in(own) == [address] and voters_in(other) != [address]:
+        return True
+    return not keys(member for member in own if member.role == VOTER) <= keys(other)
+
+
+def _described(members: Sequence[ServerInfo]) -> str:
+    voters = voters_in(members)
+    return f"{plural(len(voters), 'only the voter', 'the voters')} {listed(voters)}"

@@ -1,0 +1,66 @@
+"""Choose the advice: one next step for each node, from all that was found.
+
+`health`, `nodes`, `inspect` and the error "no leader" all get their advice here. A check knows only its own finding, so
+the step that it proposes may do harm beside another. These rules decide:
+
+1. If there may be two clusters, nothing else is advised. Any other step would choose a side.
+2. A node gets the step of its most urgent fact. Several faults count as one, because all must be mended.
+3. Without a leader, the cluster comes first. Nothing is advised that needs a leader, and the way to one neither starts
+   a node that has lost data, nor recovers from it while another has the data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from .finding import Fact, Finding
+from .outage import Outage
+
+_NEED_A_LEADER = (Fact.WRONGLY_LISTED, Fact.DRAINED, Fact.IN_MAINTENANCE, Fact.ABSENT)
+_COUNT_AS_LOST = (
+    "Keep it stopped, and keep its data, but count it as lost. When the other members have a leader, run this check "
+    "here again."
+)
+
+
+def choose(findings: Sequence[Finding], outage: Outage | None = None) -> list[Finding]:
+    """The findings in their order, of which only those have a step that is to be taken next.
+
+    `outage`: what the nodes have answered, if no leader is confirmed.
+    """
+    if conflict := next((finding for finding in findings if finding.fact is Fact.CONFLICT), None):
+        return [finding if finding is conflict else replace(finding, step="") for finding in findings]
+    if outage is not None:
+        findings = [replace(finding, step=_step_in_outage(finding, findings, outage)) for finding in findings]
+    chosen: list[Finding] = []
+    for finding in findings:
+        rivals = [other for other in findings if other.node == finding.node and other.step]
+        must_wait = bool(finding.node) and any(other.fact < finding.fact for other in rivals)
+        is_said = any((other.node, other.step) == (finding.node, finding.step) for other in chosen)
+        chosen.append(replace(finding, step="") if must_wait or is_said else finding)
+    return chosen
+
+
+def _step_in_outage(finding: Finding, findings: Sequence[Finding], outage: Outage) -> str:
+    if finding.fact in _NEED_A_LEADER:
+        return ""
+    if finding.fact is Fact.DATA_LOST and outage.has_other_data:
+        return _COUNT_AS_LOST
+    if finding.fact is not Fact.NO_LEADER:
+        return finding.step
+    lost = _nodes_with(findings, Fact.DATA_LOST) - _nodes_with(findings, Fact.FILE_HIDDEN)
+    if lost and outage.lists and not outage.has_other_data:
+        return ""  # only spares answer, so the damaged node's own step has the last resort
+    return outage.way_back(lost, faulty=_nodes_with(findings, Fact.FAULT, Fact.FILE_HIDDEN))
+
+
+def _nodes_with(findings: Sequence[Finding], *facts: Fact) -> set[str]:
+    return {finding.node for finding in findings if finding.fact in facts}
+
+
+def advice_without_leader(outage: Outage, lead: str = "") -> str:
+    """The advice of the error "no leader"; "" if there is none. `lead`: the words before the way to a majority."""
+    first = choose([*outage.conflicts(), Finding(lead, fact=Fact.NO_LEADER)], outage)[0]
+    advice = str(first)
+    return f"{advice[0].upper()}{advice[1:]}" if first.text else advice

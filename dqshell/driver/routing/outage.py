@@ -1,0 +1,139 @@
+"""Describe a cluster without a confirmed leader, and say how it can get one again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ...errors import Error, Unavailable
+from ...system.shell_command import shell_command
+from ...wire.messages import SPARE, ServerInfo
+from ...wording import listed, plural
+from ..transport.via import Via
+from .absent import Absent, run_health_on
+from .cluster_identity import keys
+from .conflicts import Lists, conflicts_in, voters_in
+from .finding import Fact, Finding
+from .known_cluster import go_to
+
+ELECTION_SECONDS = 12.0  # with default settings, every election has ended by then
+
+
+@dataclass
+class Outage:
+    """What the nodes have answered, to the search for the leader or to a probe of all nodes.
+
+    members    the list that is believed; empty if none is known
+    lists      of the nodes that answer; empty for one without data
+    errors     of the nodes that do not; None if one is still being asked
+    strangers  the lists of other nodes than those that were expected at their addresses
+    led        those of the strangers that have a leader
+    seconds    for how long at least nobody has led
+    """
+
+    members: Sequence[ServerInfo]
+    lists: Lists
+    errors: Mapping[str, Error | None]
+    strangers: Lists = field(default_factory=dict)
+    led: Collection[str] = ()
+    seconds: float = 0.0
+    via: Via = field(default_factory=Via)
+
+    @property
+    def voters(self) -> list[str]:
+        return voters_in(self.members)
+
+    @property
+    def present(self) -> list[str]:
+        """The voters that answer."""
+        return [address for address in self.voters if address in self.lists]
+
+    def is_majority(self, count: int) -> bool:
+        return 2 * count > len(self.voters)
+
+    def absent(self, addresses: Iterable[str]) -> Absent:
+        return Absent({address: self.errors[address] for address in addresses if address in self.errors}, self.via)
+
+    @property
+    def has_other_data(self) -> bool:
+        """Whether a node runs that has the cluster's data, or may have it."""
+        has_data = any(self.lists.get(member.address) and member.role != SPARE for member in self.members)
+        return has_data or bool(self.absent(self.errors).rejecting)
+
+    def conflicts(self) -> list[Finding]:
+        """A finding if there may be two clusters."""
+        for stranger in sorted(self.led):
+            if not keys(self.members).isdisjoint(keys(self.strangers[stranger])):
+                text = f"the nodes that answer may have been removed, if the cluster goes on at {stranger}"
+                health = shell_command("dqshell", "health", "-s", stranger)
+                return [Finding(text, f"Start nothing, and run `{health}`. {go_to(stranger)}", fact=Fact.CONFLICT)]
+        return conflicts_in({**self.lists, **self.strangers})
+
+    def way_back(self, lost: Collection[str], faulty: Collection[str]) -> str:
+        """The step toward a leader; "" if none is known. `lost` nodes must not start, and `faulty` ones cannot yet."""
+        if not self.lists:
+            return self._how_to_connect()
+        absent = self.absent(address for address in self.voters or sorted(self.errors) if address not in lost)
+        if not self.voters:
+            return self._beside_empty_nodes(absent, faulty)
+        if self.is_majority(len(self.present)):
+            return self._why_nobody_is_elected(absent, faulty) if self.seconds >= ELECTION_SECONDS else ""
+        if not (absent.possible_nodes or self.is_majority(len(self.present) + len(absent))):
+            return f"form a new cluster, because too many voters have lost their data: {self._how_to_recover()}"
+        step = absent.how_to_get_back(faulty)
+        if absent.silent or absent.possible_nodes:
+            return step
+        loss = "The last changes may be lost"
+        if not self.has_other_data:
+            loss = "A spare gets no changes, so a backup or an archive may have much newer data"
+        they_are = plural(len(absent), "it is", "they are")
+        return f"{step}. If {they_are} lost for good, {self._how_to_recover()}. {loss}"
+
+    def _how_to_connect(self) -> str:
+        """Only if no node answers can the addresses or the credentials be wrong."""
+        absent = self.absent(sorted(self.errors))
+        for _, error in sorted(self.errors.items()):
+            if isinstance(error, Unavailable) and error.advice:
+                rejection = absent.about_answers() if absent.rejecting else ""
+                # A server of another kind is silent, too.
+                silence = f"Otherwise, {absent.about_silence()}" if absent.silent else ""
+                return f"{rejection} {error.advice} {silence}".strip()
+        if absent.silent or absent.unusable or not self.voters:
+            return absent.about_those_not_down()
+        return "Check that the nodes are running, and that this machine can reach them."
+
+    def _beside_empty_nodes(self, absent: Absent, faulty: Collection[str]) -> str:
+        empty = sorted(self.lists)
+        cure = absent.how_to_get_back(faulty) if absent else "start its voters, and name them as servers"
+        return (
+            f"{listed(empty)} {plural(len(empty), 'has', 'have')} no data, like any spare or new node, and cannot take "
+            f"over. To reach the cluster, {cure}. If all voters are lost for good, you need a backup or an archive."
+        )
+
+    def _why_nobody_is_elected(self, absent: Absent, faulty: Collection[str]) -> str:
+        """A node votes only if its own list has it as a voter, and only a leader updates that list."""
+        up = self.present
+        unaware = [address for address in up if address not in voters_in(self.lists[address])]
+        others = f" As for the other voters, {absent.how_to_get_back(faulty)}." if absent else ""
+        # If a list names further voters, then ours may be out of date, and those may only be down.
+        named = {voter for address in up for voter in voters_in(self.lists[address])}
+        if self.is_majority(len(up) - len(unaware)) or not named.issubset(self.voters):
+            if self.is_majority(len(up) - 1):  # a node may not start again without a majority
+                others = " If that shows no fault, restart them one by one."
+            return (
+                f"This is longer than an election takes, and their answers show no cause. First {run_health_on(up)}. "
+                f"Then check in the nodes' logs whether they can reach each other and write to their disks.{others}"
+            )
+        cause = f"The vote of {listed(unaware)} is missing. It does not know that it is a voter."
+        if absent.possible_nodes or self.is_majority(len(up) - len(unaware) + len(absent)):
+            return cause + others
+        return f"{cause} A restart does not help, so {self._how_to_recover()}."
+
+    def _how_to_recover(self) -> str:
+        """A spare that is a voter by its own list may have the newest data, because our list may be the old one."""
+        from .last_resort import how_to_recover  # seldom needed, and it loads all applications
+
+        remaining = [member for member in self.members if member.address in self.lists]
+        spares = [member.address for member in remaining if member.role == SPARE]
+        without_data = [address for address in spares if address not in voters_in(self.lists[address])]
+        return how_to_recover([member.address for member in remaining], without_data)
