@@ -377,14 +377,16 @@ def estimate_notice() -> str:
     return f"times are estimates, so check that this is the right entry with `{shell_command('dqshell', 'history')}`"
 
 
-def entry_of(log: Log, text: str) -> int:
-    """Return the entry that a text means: an index, or the last entry at a time. Raises InterfaceError."""
+def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
+    """Return the entry that a text means, and a warning or "". Raises InterfaceError.
+
+    The text is an index, or a time, which means the last entry up to then.
+    """
     if text.isdecimal():
-        return log.check(int(text))
+        return log.check(int(text)), ""
     time = inf if _is_now(text) else _read_time(text, now())[0]
     # The files tell which segments had ended by then. In the next one, the estimates for its entries decide.
-    known = [end for end, written in zip(log.ends, log.times, strict=True) if written <= time]
-    index = max(known, default=log.first - 1)
+    index = max(_written_by(log, time), log.first - 1)
     segment_end = min([end for end in log.ends if end > index], default=log.last)
     steps = history(log, index + 1, segment_end)
     index = max([step.event.index for step in steps if step.time <= time], default=index)
@@ -392,7 +394,33 @@ def entry_of(log: Log, text: str) -> int:
     may_be_lost = log.loss and all(event.index <= index for event in log.events)
     if index < log.first or may_be_lost:
         raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
-    return index
+    return index, warning_if_later(log, database, index, time)
+
+
+def _written_by(log: Log, time: float) -> int:
+    """The last entry that the times of the files place before this time; 0 if there is none."""
+    return max([end for end, written in zip(log.ends, log.times, strict=True) if written <= time], default=0)
+
+
+def warning_if_later(log: Log, database: str, index: int, time: float, certain: int = 0) -> str:
+    """A warning if the database at this entry may have changes from after the time; otherwise "".
+
+    `certain` is an entry that the caller knows to be earlier. A time in some row proves nothing: it may be an old one.
+    """
+    certain = max(certain, _written_by(log, time))
+    writes = [event.index for event in log.events if event.frames and event.frames.database == database]
+    if certain and not any(certain < entry <= index for entry in writes):
+        return ""
+    if not certain:
+        advice = "No entry is certainly earlier."
+    elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
+        advice = f"Entry {certain} is the last that is certainly earlier, but the history of {database} begins later."
+    else:
+        advice = f"For the last entry that is certainly earlier, use --at {certain}"
+    return (
+        f"entry {index} may be later than the time that you gave, because its time is only an estimate.\n{advice}\n"
+        f"To choose an entry by its changes, run: {shell_command('dqshell', 'history', '--', database)}"
+    )
 
 
 def _is_now(text: str) -> bool:

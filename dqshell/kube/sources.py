@@ -16,7 +16,7 @@ from ..history.changes import INSERT
 from ..history.history import history
 from ..history.log import Log, open_newest
 from ..history.opened import FileNode, open_file, open_moment, session_on
-from ..history.selection import during, entry_of, estimate_notice
+from ..history.selection import during, entry_of, estimate_notice, warning_if_later
 from ..history.times import read_time
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
@@ -48,6 +48,7 @@ class Source:
     is_damaged: bool = False  # the newest entries are lost
     has_earlier: bool = False  # an archive reaches further back than it was read
     notices: list[str] = field(default_factory=list)  # what the user should know of it
+    warning: str = ""  # that it may be later than the time that was asked for
     entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
 
     def complete_after(self) -> int:
@@ -108,11 +109,12 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     log = stack.enter_context(open_newest(places))
     index = log.last
     notices = []
+    warning = ""
     if at is not None:
-        index, notice = _entry_at(log, database, at)
-        notices.append(notice)
+        index, remark, warning = _entry_at(log, database, at)
+        notices.append(f"{database} as it was after entry {index}{remark}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), node, notices=notices + log.left_out())
+    source = Source(_table(stack, node, database, path), node, notices=notices + log.left_out(), warning=warning)
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
@@ -147,10 +149,10 @@ class _Renewal(NamedTuple):
     time: float
 
 
-def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
-    """The entry that was the last one at a moment, and a notice. Leases tell the time better than files do."""
+def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
+    """The last entry at a moment, a remark on its time, and a warning. Leases tell the time better than files do."""
     if at.isdecimal():
-        return log.check(int(at)), f"{database} as it was after entry {at}"
+        return log.check(int(at)), "", ""
     wanted = moment(at)
     before: _Renewal | None = None
     for renewed in _renewals(log, database):
@@ -162,12 +164,13 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
         else:
             index = _interpolated(before, renewed, wanted)
             span = f"between {_local_time(before.time)} and {_local_time(renewed.time)}"
-            return index, f"{database} as it was after entry {index}, which leases place {span}"
+            return index, f", which leases place {span}", warning_if_later(log, database, index, wanted, before.entry)
     if before is not None:
         index = log.last if wanted > before.time else before.entry
-        return index, f"{database} as it was after entry {index}; the last lease is from {_local_time(before.time)}"
-    index = entry_of(log, at)
-    return index, f"{database} as it was after entry {index}; {estimate_notice()}"
+        warning = warning_if_later(log, database, index, wanted, before.entry)
+        return index, f"; the last lease is from {_local_time(before.time)}", warning
+    index, warning = entry_of(log, database, at)
+    return index, "" if warning else f"; {estimate_notice()}", warning
 
 
 def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:

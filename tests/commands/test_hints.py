@@ -41,6 +41,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.console.Console.stuck", "--statement-timeout"),  # likewise
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
+    ("history.selection.warning_if_later", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.framework.operator._taken_back", "--force"),  # `transfer` does not call it
     ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check

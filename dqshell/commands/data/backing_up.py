@@ -196,14 +196,16 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         open_newest(during(places, moment, moment)) as log,
         new_backup(path) as (main, note),
     ):
-        index = entry_of(log, moment)
+        index, warning = entry_of(log, database, moment)
         console.progress(f"reading {directory}")
         write_moment(log, database, index, main.file)
         check = partial(check_file, main.partial, console.progress)
         check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written, examine)
-    return _Copy(manifest, [] if moment.isdecimal() else [estimate_notice()])
+    if warning:
+        console.warning(warning)
+    return _Copy(manifest, [] if warning or moment.isdecimal() else [estimate_notice()])
 
 
 def _describe(manifest: Manifest) -> str:

@@ -64,6 +64,8 @@ def file_source(call: Call, path: str, past: Past | None = None) -> Iterator[Sou
                 warn(console, notice)
             else:
                 console.notice(notice)
+        if source.warning:
+            console.warning(source.warning)
         yield source
 
 

@@ -85,7 +85,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             index = log.last
             address = os.path.basename(log.place.shown.rstrip("/"))
         else:
-            index = entry_of(log, at)
+            index, warning = entry_of(log, database, at)
             address = f"entry-{index}"
         node = stack.enter_context(open_moment(log, database, index, address))
         console.progress("")
@@ -94,7 +94,11 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         if at is None:
             readonly = _why_unchangeable(log, node)
         else:
-            _report_moment(console, log, database, index, is_estimated=not at.isdecimal())
+            _report_moment(console, log, database, index)
+            if warning:
+                console.warning(warning)
+            elif not at.isdecimal():
+                console.caveat(estimate_notice())
             readonly = "--at shows an earlier state, which is read-only"
         yield Offline(node, database, log, readonly)
 
@@ -112,12 +116,10 @@ def _report_unknown(console: Console, node: FileNode) -> None:
         console.caveat(f"left out: {cannot_read(node.unknown)}")
 
 
-def _report_moment(console: Console, log: Log, database: str, index: int, is_estimated: bool) -> None:
+def _report_moment(console: Console, log: Log, database: str, index: int) -> None:
     """Tell the user which entry of the log the database is shown after."""
     when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
     console.notice(f"{database} as it was after entry {index}, written by {when}")
-    if is_estimated:
-        console.caveat(estimate_notice())
 
 
 def _why_unchangeable(log: Log, node: FileNode) -> str:
