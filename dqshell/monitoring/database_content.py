@@ -11,15 +11,14 @@ from pathlib import Path
 
 from .. import applications
 from ..backups import unfinished
-from ..cluster.planning.known_databases import is_there
+from ..cluster.planning.known_databases import is_there, needs_copy
 from ..cluster.status import application_members
 from ..cluster.status.application_members import Membership
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.kept_connections import borrow
 from ..cluster.status.node import View
 from ..config import settings
-from ..driver import Connection, Listener, Network
-from ..driver.routing.databases import look_up
+from ..driver import Connection, Network
 from ..driver.routing.finding import Finding
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..system.shell_command import shell_command
@@ -57,9 +56,13 @@ def _read(
 ) -> Membership:
     """Add the findings about the content to `found`."""
     assert view.leader is not None
+    is_of_application = database in applications.DATABASES
+    # -s may name another cluster than the one for which the database was configured.
+    is_meant = context.chosen.origin("servers") != "--servers"
+    is_needed = bool(scope.database or scope.write_to) or is_of_application or is_meant
     try:
-        if reason := _why_not_open(database, context, view, scope, found):
-            if scope.database:
+        if reason := why_not_open(database, context, view, bool(scope.database), is_needed):
+            if scope.database and not is_of_application:
                 raise ConfigurationError(reason)
             return Membership(network.application, unchecked=reason, is_unread=True)
         opening = partial(application_members.open_for_reading, database=database)
@@ -78,36 +81,20 @@ def _read(
     return membership
 
 
-class _WarningsAsFindings(Listener):
-    """A live screen has no place for a message beside it."""
+def why_not_open(database: str, context: Context, view: View, is_named: bool = False, is_needed: bool = True) -> str:
+    """Why the database must not be opened, which would create a missing one; "" if it may. Raises DatabaseError.
 
-    def __init__(self, findings: HealthFindings) -> None:
-        self._findings = findings
-
-    def warning(self, message: str) -> None:
-        self._findings.warnings.append(Finding(message))
-
-
-def _why_not_open(database: str, context: Context, view: View, scope: Scope, found: HealthFindings) -> str:
-    """Why the database must not be opened, which would create a missing one; "" if it may.
-
-    To check a name that nothing vouches for, a follower may copy the database. Unasked, that is done only once.
+    The check may cost a copy. Unless the database `is_named` in the command, that must not happen at each probe.
+    If it `is_needed`, a leader of 1.18.3 or later is asked even while a member of an unknown release is down.
     """
-    assert view.leader is not None
-    is_asked_for = database == scope.write_to
-    known, members = context.known_databases(is_asked_for), view.leader.members
-    network = context.target.network
-    if known.has(database, members):
-        return ""
-    if scope.database or database in known.vouched:
-        listener = _WarningsAsFindings(found) if scope.shows_warnings else context.console
-        name = look_up(database, view.leader.address, members, network, known, listener)
-        return "" if name == database else f"there is no database {database!r}"
+    network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)
-    if not _can_remember_names():
+    if not is_named and not _can_remember_names() and needs_copy(database, view, network, policy):
         return f"{database!r} is not known to exist, and {settings.databases()} cannot be written. Run: {command}"
-    if is_there(database, view, network, context.policy(), is_asked_for):
+    if is_there(database, view, network, policy, is_needed):
         return ""
+    if is_needed:
+        return f"there is no database {database!r}"
     return f"{database!r} does not exist, or could not be looked for safely. To find out, run: {command}"
 
 
@@ -115,7 +102,7 @@ def _can_remember_names() -> bool:
     """The file and its folders are made on first use, so the nearest one that exists decides."""
     path = Path(settings.databases())
     nearest = next(place for place in (path, *path.parents) if os.path.exists(place))
-    return os.access(nearest, os.W_OK, effective_ids=True)
+    return os.access(nearest, os.W_OK, effective_ids=True) and os.statvfs(nearest).f_bavail > 0
 
 
 def _add_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:

@@ -80,14 +80,13 @@ def check(context: Context, target: Target, request: Request) -> Checked:
             request.write_to,
             request.directory,
             reads_stopped_node=not request.is_probe or (request.has_advice and lacks_leader),
-            shows_warnings=not request.is_probe,
         )
         gathered = gather(context, view, scope, reusing.network)
 
     write_time: float | None = None
     write_problem = ""
     if request.write_to:
-        known = context.known_databases(is_asked_for=True)
+        known = context.known_databases()
         write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly, known)
         if write_problem:
             write_time = None

@@ -163,7 +163,7 @@ def _database_sizes(context: Context, view: View) -> Samples:
     samples = []
     for name in context.known_databases().names(view.leader.members):
         try:
-            with open_database(context, view.leader.address, name) as session:
+            with open_database(context, view, name) as session:
                 pages, page_size = pages_of(session)
         except Interrupted:
             raise

@@ -224,14 +224,14 @@ class Report:
                 yield f"- {_escaped(name)}: not asked, for lack of time"
                 continue
             try:
-                yield from self._database_sizes(view.leader.address, name)
+                yield from self._database_sizes(name)
             except Interrupted:
                 raise
             except Error as error:
                 yield f"- {_escaped(name)}: {_escaped(error.message)}"
 
-    def _database_sizes(self, leader: str, name: str) -> Lines:
-        with open_database(self._context, leader, name) as session:
+    def _database_sizes(self, name: str) -> Lines:
+        with open_database(self._context, self._view, name) as session:
             pages, size = pages_of(session)
             yield f"- {_escaped(name)}: {readable_size(pages * size)}"
             if pages * size > _MAX_DATABASE_BYTES:

@@ -14,8 +14,6 @@ class Scope:
     directory           the data of this machine's node; without it, that of the application
     reads_stopped_node  read all of that data if the node does not answer. This adds causes, and changes no verdict
     timeout             the seconds for each step with the leader; without it, --timeout
-    shows_warnings      whether the caller prints the warnings. If not, the warning that opening the database may have
-                        harmed the leader goes to stderr
     """
 
     database: str | None = None
@@ -23,4 +21,3 @@ class Scope:
     directory: str | None = None
     reads_stopped_node: bool = False
     timeout: float | None = None
-    shows_warnings: bool = True

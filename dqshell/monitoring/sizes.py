@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+from ..cluster.status.node import View
 from ..driver import Limits, Listener, Session
+from ..errors import Refused
 from .context import Context
+from .database_content import why_not_open
 
 STEP_TIMEOUT_SECONDS = 2.0
 """Seconds for each step with a node, for commands that must end soon."""
 
 
-def open_database(context: Context, leader: str, name: str) -> Session:
+def open_database(context: Context, view: View, name: str) -> Session:
     """Open a session that only reads, and gives up after a short time.
 
-    It never creates the database, but raises Refused at the first statement.
+    It never creates the database, but raises Refused, now or at the first statement. Raises DatabaseError.
     """
-    return context.target.reached_through([leader]).session(
+    assert view.leader is not None
+    if reason := why_not_open(name, context, view):
+        raise Refused(reason)
+    return context.target.reached_through([view.leader.address]).session(
         name,
         Listener(),
         limits=Limits(step=STEP_TIMEOUT_SECONDS, wait=STEP_TIMEOUT_SECONDS, busy=0.0, statement=STEP_TIMEOUT_SECONDS),
         readonly=True,
         create=False,
-        databases=context.known_databases(),
     )
 
 

@@ -198,7 +198,7 @@ def test_the_usual_case_does_exactly_this(line: str, expected: set[Action], site
 @pytest.mark.parametrize("is_configured", [True, False])
 @pytest.mark.parametrize(
     ("line", "copies"),
-    [("sql DB 'SELECT 1'", 0), ("health --write DB", 0), ("report", 0), ("size DB", 0), ("backup DB copy.db", 1)],
+    [("sql DB 'SELECT 1'", 0), ("size DB", 0), ("backup DB copy.db", 1)],
 )
 def test_a_name_that_is_vouched_for_costs_no_copy(line: str, copies: int, is_configured: bool, site: Site) -> None:
     if not is_configured:
@@ -220,6 +220,24 @@ def test_a_configured_name_that_is_wrong_is_still_noticed(fresh_cluster, tmp_pat
 @pytest.mark.parametrize("line", ["--no-create -e 'SELECT 1'", "-s {leader} report", "transfer --yes"])
 def test_a_configured_name_is_not_opened_on_trust_here(line: str, site: Site) -> None:
     assert CREATE not in site.record(line, DQSHELL_DATABASE="mistyped")[1]
+
+
+PROBES = "health", "health -f prometheus", "health --write", "report", "size"
+
+
+@pytest.mark.servers(before="1.18.3")
+@pytest.mark.parametrize("name", ["mistyped", "k8s"])
+def test_looking_opens_no_wrong_name(name: str, site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("dqshell.applications.DATABASES", ("k8s",))
+    lines = [*PROBES, f"health {name}", "compare"] + ["kube get pods"] * (name != "k8s")
+    assert [line for line in lines if CREATE in site.record(line, DQSHELL_DATABASE=name)[1]] == []
+
+
+@pytest.mark.parametrize("line", PROBES)
+def test_looking_checks_a_right_name_only_once(line: str, site: Site) -> None:
+    site.record(line)
+    done, actions = site.record(line)
+    assert (done.code, COPY in actions) == (0, False), done
 
 
 def test_the_manual_and_the_help_show_what_is_declared() -> None:

@@ -17,6 +17,7 @@ from tests.cli.program import command, surroundings
 from tests.cli.test_metrics import samples
 from tests.cluster.views import voters
 from tests.config.machines import cluster_yaml, write
+from tests.conftest import server_version
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.screen import Screen
@@ -123,14 +124,19 @@ def test_all_five_agree(machine, kind):
     assert line_of_the_watch(machine) == of_doctor["found"]
 
 
-@pytest.mark.servers(since="1.17.0")
-@pytest.mark.servers(before="1.18.2")
-@pytest.mark.parametrize("options", [["-q"], ["-f", "prometheus"]])
-def test_a_probe_warns_if_a_wrong_name_may_have_harmed_the_leader(machine, options):
+def test_the_first_probe_of_a_degraded_cluster_reads_the_database(machine):
+    machine.sql(RESTORE)
     machine.words, machine.variables["DQSHELL_SERVERS"] = [], ",".join(machine.cluster.addresses)
-    assert machine.dqshell("health", *options).stderr.count("restart that node") == 1
-    machine.sql("CREATE TABLE books (title)")
-    assert machine.dqshell("health", *options).stderr == ""
+    machine.cluster.kill(leader_of(machine.cluster) % 3 + 1)
+    assert Facts("unfinished restore") in machine.health()["problems"]
+    assert "dqlite_database_size_bytes{" in machine.dqshell("health", "-f", "prometheus").stdout
+
+
+def test_the_prompt_does_not_doubt_the_database_in_use(machine, copies):
+    machine.variables["DQSHELL_CREATE"] = "true"  # as in the sandbox, whose names are not remembered
+    machine.cluster.kill(leader_of(machine.cluster) % 3 + 1)
+    done = machine.dqshell("-e", "CREATE TABLE books (title)", "-e", ".health")
+    assert ("degraded" in done.stdout, "'shop'" in done.stdout, copies) == (True, False, []), done
 
 
 def test_a_restore_may_block_writes_and_the_advised_command_tells(machine):
@@ -165,8 +171,11 @@ def test_the_name_of_the_configured_database_is_checked_only_once(machine, copie
 
 def test_no_copy_is_made_unasked_if_the_answer_cannot_be_remembered(machine, copies, monkeypatch):
     machine.sql(RESTORE)
-    monkeypatch.setattr("dqshell.monitoring.database_content._can_remember_names", lambda: False)
-    assert (Facts("shop", "cannot be written") in machine.health()["unchecked"], copies) == (True, [])
+    monkeypatch.setattr("dqshell.config.settings.databases", lambda: "/proc/databases")
+    needs_copy = server_version() < (1, 18, 3)
+    assert (Facts("shop", "cannot be written") in machine.health()["unchecked"]) == needs_copy
+    assert ("database_size_bytes{" in machine.dqshell("health", "-f", "prometheus").stdout) != needs_copy
+    assert (machine.dqshell("report").code, copies) == (0, [])
     assert machine.dqshell("health", "shop").stdout == Facts("unfinished restore")
 
 

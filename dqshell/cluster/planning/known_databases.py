@@ -61,10 +61,25 @@ def _vouched_for(view: View, network: Network, policy: Policy) -> list[str]:
     return names
 
 
+def needs_copy(database: str, view: View, network: Network, policy: Policy) -> bool:
+    """Whether `is_there` may have a node copy the database. Raises DatabaseError."""
+    if _is_known(database, view, network, policy):
+        return False
+    nodes = [node for node in view.nodes if node.is_online and node.role not in (None, SPARE)]
+    return any(_tells_without_opening(node.address, network) for node in nodes)
+
+
+def _is_known(database: str, view: View, network: Network, policy: Policy) -> bool:
+    application = network.application
+    if application is not None and application.home and database == application.database:
+        return True  # the servers come from its own files
+    return database in (policy.existing or ()) or database in _vouched_for(view, network, policy)
+
+
 def is_there(database: str, view: View, network: Network, policy: Policy, is_asked_for: bool = True) -> bool:
     """As `has_database`, but no node is asked twice, or about the application's own. Raises DatabaseError."""
     assert view.leader is not None
-    if database in _vouched_for(view, network, policy):
+    if _is_known(database, view, network, policy):
         return True
     if not has_database(database, view, network, is_asked_for):
         return False

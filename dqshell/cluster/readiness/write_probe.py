@@ -3,23 +3,15 @@
 from __future__ import annotations
 
 from ...driver import Listener
-from ...driver.quirks.releases import (
-    COMPARES_BEGINNINGS,
-    HANGS_ON_CUT_RESULTS,
-    KEEPS_TRANSACTIONS,
-    KINDS,
-    Releases,
-    identify,
-)
+from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
 from ...driver.routing.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
-from ...driver.routing.databases import look_up
-from ...driver.routing.member_releases import risk_of_another_database
-from ...errors import Busy, DatabaseError, NoLeader, Refused
+from ...errors import Busy, DatabaseError, NoLeader
 from ...system import clock
 from ...system.log import Logger
 from ...system.shell_command import shell_command
-from ..planning.known_databases import has_database
+from ..planning.known_databases import is_there
+from ..planning.policy import Policy
 from ..status.node import View
 from ..status.target import Target
 
@@ -45,19 +37,16 @@ def prove_write(
     try:
         with target.network.connect(leader) as connection:
             kind = identify(connection)
-            members = connection.cluster()
-        network = target.network
-        if risk_of_another_database(kind, members, network) and not _is_there(database, view, target, known, listener):
-            raise Refused(f"there is no database {database!r}")
-        with target.session(database, listener, readonly=readonly, create=False) as session:
+        if view.leader and not is_there(database, view, target.network, Policy(databases=known)):
+            listener.creates(database, allowed=False)
+        to_check = None if view.leader else known  # the session checks the name when it has found a leader
+        with target.session(database, listener, readonly=readonly, create=False, databases=to_check) as session:
             session.limits.statement = target.patience  # a leader with a full disk may never answer
             begun = clock.monotonic()
             with session.atomic(write=True):
                 [(version,)] = session.run("PRAGMA user_version").fetchall()
                 session.run(f"PRAGMA user_version = {version!r}")
         _log.info("the test write to %r has succeeded", database)
-        if not kind.may(COMPARES_BEGINNINGS) and not known.has(database, members):
-            known.add(database, members)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
         problem = _about_the_lock(database, clock.monotonic() - begun, leader, kind, view)
@@ -68,21 +57,6 @@ def prove_write(
         _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
         problem = f"a write to {database!r} failed: {error.message}"
     return (clock.monotonic() - begun) * 1000, problem
-
-
-def _is_there(database: str, view: View, target: Target, known: Databases, listener: Listener) -> bool:
-    """Whether the database may be opened. Only for a name that nothing vouches for, a node makes a copy."""
-    leader, network = view.leader, target.network
-    if leader is None:
-        return database in known.vouched or has_database(database, view, network)
-    if known.has(database, leader.members):
-        return True
-    if database in known.vouched:
-        return look_up(database, leader.address, leader.members, network, known, listener) == database
-    if not has_database(database, view, network):
-        return False
-    known.add(database, leader.members)
-    return True
 
 
 def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, view: View) -> str:

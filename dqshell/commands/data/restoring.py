@@ -131,7 +131,7 @@ def _session(call: Call, database: str) -> Session:
         exactly_once=call.exactly_once,
         journal=call.journal,
         consent=call.console.confirm if call.exactly_once else None,
-        databases=call.known_databases(),
+        databases=call.known_databases(is_asked_for=call.values.get("servers") is None),
     )
 
 

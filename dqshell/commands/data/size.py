@@ -36,6 +36,7 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
     """
     console = call.console
     database = database or None
+    is_named = database is not None
     if database is None and directory is None:  # the configured database is one of the cluster, not of a directory
         database = call.database
     # An SQLite file holds only one database, so that needs no name.
@@ -51,6 +52,6 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
         ):
             show_size(session, console)
         return
-    with call.session(database) as session:
+    with call.session(database, is_asked_for=is_named) as session:
         show_size(session, console)
         check_reads(session, console)

@@ -319,20 +319,19 @@ class Call:
     def known_databases(self, is_asked_for: bool = False) -> Databases:
         """The names of known databases: those found earlier, and the configured one.
 
-        That one is opened without a check, unless nothing may be created. But -s may name another cluster than the
-        one for which it was configured, so work in it must then be `is_asked_for`. A name after --database may be
-        mistyped, like any argument.
+        If work in that one `is_asked_for`, it is opened without a check, unless nothing may be created. Otherwise it
+        may be left over from another cluster. A name after --database may be mistyped, like any argument.
         """
         usual = [self.database] if self.database else []
-        is_typed = self.chosen.origin("database") == "--database"
-        is_meant = not is_typed and (is_asked_for or self.values.get("servers") is None)
+        is_meant = is_asked_for and self.chosen.origin("database") != "--database"
+        doubted = [] if is_asked_for or self.chosen.origin("database").startswith("profile ") else usual
         must_not_create = self.chosen["create"] is False or self.values.get("dry_run")
-        return Databases(settings.databases(), usual, vouched=usual if is_meant and not must_not_create else [])
+        return Databases(settings.databases(), usual, usual if is_meant and not must_not_create else [], doubted)
 
-    def session(self, database: str | None, asks: bool = True) -> Session:
+    def session(self, database: str | None, asks: bool = True, is_asked_for: bool = True) -> Session:
         """The target's session for the user's statements, whose results the console shows.
 
-        `asks`: ask before creating a table for commit tokens.
+        `asks`: ask before creating a table for commit tokens. `is_asked_for`: see `known_databases`.
         """
         cluster = self.target
         console = self.console
@@ -348,7 +347,7 @@ class Call:
             journal=self.journal,
             consent=console.confirm if asks else None,
             create=self._may_create(database),
-            databases=self.known_databases(is_asked_for=True),
+            databases=self.known_databases(is_asked_for),
         )
         self.console.attend(session)
         return session
@@ -396,8 +395,8 @@ class AtPrompt(Call):
     def policy(self) -> Policy:
         policy = super().policy()
         policy.awaits_writes = not self._session.transaction.is_open  # our own cannot end while the command waits
-        if self.database and self._session.node is not None and self._session.creation.is_settled:
-            policy.existing = [self.database]  # the session has opened it
+        if self.database and self._session.members and self._session.creation.is_settled:
+            policy.existing = [self.database]  # the session has opened it, even if it is cut off now
         return policy
 
     def leadership_moved(self) -> None:

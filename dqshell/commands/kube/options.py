@@ -46,7 +46,8 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
 @contextmanager
 def cluster_table(call: Call) -> Iterator[Kine]:
     """The table of the running cluster. Raises Error."""
-    with call.session(call.database or DATABASE) as session:
+    database = call.database or DATABASE
+    with call.session(database, is_asked_for=database == DATABASE) as session:
         session.exactly_once = False  # its transactions would hold the lock, and our writes test their keys themselves
         yield Kine(session)
 

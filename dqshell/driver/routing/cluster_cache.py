@@ -141,13 +141,17 @@ class Databases:
 
     usual    names from the user's configuration
     vouched  those of them that may be opened without a check (see databases.look_up)
+    doubted  those of them that need a check even if an application uses that name
     empty    those that were opened, and had nothing in them
     """
 
-    def __init__(self, path: str, usual: Iterable[str] = (), vouched: Iterable[str] = ()) -> None:
+    def __init__(
+        self, path: str, usual: Iterable[str] = (), vouched: Iterable[str] = (), doubted: Iterable[str] = ()
+    ) -> None:
         self._file = _LineFile(path, 1 << 18)
         self._usual = list(usual)
         self.vouched = list(vouched)
+        self._doubted = list(doubted)
         self.empty: set[str] = set()
 
     def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
@@ -159,7 +163,7 @@ class Databases:
             return True
         from ...applications import DATABASES
 
-        return name in DATABASES
+        return name in DATABASES and name not in self._doubted
 
     def has_anywhere(self, name: str) -> bool:
         """Whether any cluster is known to have the database."""

@@ -208,7 +208,7 @@ def test_a_test_write_is_committed_and_changes_nothing(sim, kind):
     sim.kind = kind
     assert (problem_of(sim), sim.count("user_version = 7"), sim.count("COMMIT")) == ("", 1, 1)
     assert (sim.sqlite.execute("PRAGMA user_version").fetchall(), tables(sim)) == ([(7,)], ["t"])
-    assert (sim.count("DUMP") > 0) == (kind is V1_18_1)
+    assert (sim.count("DUMP") > 0) == (kind in (OLDEST, V1_18_1, V1_18_2))
 
 
 def test_a_test_write_reads_the_version_only_when_it_has_the_lock(sim):
@@ -273,13 +273,7 @@ def test_no_test_write_goes_to_a_missing_database_or_from_a_read_only_session(si
     sim.kind = kind
     with pytest.raises(errors.Refused):
         problem_of(sim, database, readonly)
-    assert (sim.count("user_version ="), sim.count("OPEN missing") if kind is V1_18_1 else 0) == (0, 0)
-
-
-def test_the_release_of_the_leader_decides_whether_opening_is_a_risk(sim, monkeypatch):
-    upgrade_only(N1, V1_18_1, sim, monkeypatch)
-    prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False, Databases("/dev/null"))
-    assert sim.count("DUMP") > 0
+    assert (sim.count("user_version ="), sim.count("OPEN missing")) == (0, 0)
 
 
 def test_where_opening_is_a_risk_a_follower_that_answers_is_asked_for_the_database(sim):
@@ -313,8 +307,8 @@ def test_an_only_voter_is_not_told_to_transfer_the_leadership(sim):
     assert (problem, "transfer" in problem.lower()) == (Facts(f"restart {N1}"), False)
 
 
-@pytest.mark.parametrize(("kind", "lines"), [(OLDEST, 0), (V1_18_1, 1), (NEWEST, 1)])
-def test_a_test_write_remembers_its_database_once_unless_the_server_may_have_confused_it(sim, tmp_path, kind, lines):
+@pytest.mark.parametrize("kind", [OLDEST, V1_18_1, NEWEST], ids=str)
+def test_a_test_write_remembers_its_database_once(sim, tmp_path, kind):
     sim.kind, file = kind, tmp_path / "known-databases"
     file.touch()
     for _ in range(2):
@@ -322,26 +316,20 @@ def test_a_test_write_remembers_its_database_once_unless_the_server_may_have_con
         assert (
             prove_write("db", voters(3).view, Target([N1], sim.network), sim.told, False, Databases(str(file)))[1] == ""
         )
-    assert (len(file.read_text("utf-8").splitlines()), sim.count("DUMP")) == (lines, 0)
+    assert (len(file.read_text("utf-8").splitlines()), sim.count("DUMP")) == (1, 0)
 
 
 @pytest.mark.parametrize("has_leader", [False, True])
-@pytest.mark.parametrize("is_vouched", [False, True])
 @pytest.mark.parametrize("database", ["db", "missing"])
-def test_where_opening_is_a_risk_only_a_name_that_nobody_vouches_for_costs_a_copy(
-    sim, tmp_path, has_leader, is_vouched, database
-):
+def test_a_test_write_checks_the_name_and_remembers_it(sim, tmp_path, has_leader, database):
     sim.kind, cluster = V1_18_1, voters(3)
     cluster.nodes[0].is_leader = has_leader
-    known = Databases(str(tmp_path / "known-databases"), vouched=[database] * is_vouched)
+    known = Databases(str(tmp_path / "known-databases"))
     sim.fail("COMMIT", LEADERSHIP_LOST)
     with suppress(errors.Refused):
         prove_write(database, cluster.view, Target([N1], sim.network), sim.told, False, known)
-    assert (sim.count("COMMIT"), sim.count(f"DUMP {database}") == 0) == (database == "db", is_vouched)
-    assert (sim.count("OPEN missing"), known.has_anywhere("db")) == (
-        is_vouched and database != "db",
-        has_leader and database == "db",
-    )
+    exists = database == "db"
+    assert (sim.count("COMMIT"), sim.count("OPEN missing"), known.has_anywhere(database)) == (exists, 0, exists)
 
 
 def test_no_connection_is_opened_for_the_lock_while_a_result_is_being_discarded(sim, threads, tmp_path):
