@@ -14,7 +14,7 @@ server_releases="trixie forky"
 # launcher_of RELEASE: prints the words that run a program on its libdqlite.
 launcher_of() {
     fetch_releases # all of them, because some tests mix them in one cluster
-    libraries=$(dirname "$(find "$PWD/.servers/$1" -name libdqlite.so.0)")
+    libraries=$(dirname "$(find "$PWD/.servers/$1/" -name libdqlite.so.0)")
     echo "$(find "$libraries" -name 'ld-linux*') --library-path $libraries"
 }
 
