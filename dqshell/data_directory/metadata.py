@@ -12,8 +12,9 @@ from struct import Struct
 from .damage import CutOff, Damaged
 
 FORMAT = 1
+TERM_STEP = 1_000_000  # what a recovery adds to the term
 _LAYOUT = Struct("<4Q")
-_IMPLAUSIBLE_ELECTION_COUNT = 1 << 40  # both numbers count elections, of which there are only a few per second
+_IMPLAUSIBLE_ELECTION_COUNT = 1 << 40  # neither a few elections per second nor recoveries get that far
 
 
 @dataclass(frozen=True)

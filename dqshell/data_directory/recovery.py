@@ -3,6 +3,9 @@
 dqlite's own recovery (raft_recover) gives this entry the term 1. A survivor whose log ends in a higher term then wins
 the election, and removes the entry. Our entry gets a higher term than all entries and votes in the directory, so it
 stays. Every member that is a voter by its own log votes for this node, and then receives the missing entries.
+
+The term must also be far above any that the other members have reached without this node. Raft takes entries with the
+same term and index for equal, so their leader would append its entries to ours, and mix the pages of two databases.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from .description import DataDirectory, Position
 from .files import Folder
 from .left_out import LogComparison
 from .log import Segment
-from .metadata import RaftMetadata, encode_metadata
+from .metadata import TERM_STEP, RaftMetadata, encode_metadata
 from .names import INCOMPLETE, META, closed_name, segment_in
 from .segments import COMMAND, CONFIGURATION, encode_segment
 
@@ -59,7 +62,7 @@ def recover_log(directory: DataDirectory, members: Sequence[StoredMember], comma
     kept, written = _closed_log(directory)
     end = directory.last.index
     old = directory.metadata or RaftMetadata(0, 0, 0)
-    term = max(directory.last.term, old.term) + 1
+    term = max(directory.last.term, old.term) + TERM_STEP
     entries = [(term, CONFIGURATION, entry)]
     if command:
         entries.append((term, COMMAND, command))

@@ -262,7 +262,7 @@ def _cluster_steps(
 ) -> Iterator[HistoryEntry]:
     """Yield the election and the change of members in an entry. `members` are those before it."""
     if event.elected:
-        change = Change("", ELECTION, None, {"term": event.term - 1}, {"term": event.term})
+        change = Change("", ELECTION, None, {"term": event.previous_term}, {"term": event.term})
         yield HistoryEntry(event, clock.time(event), "", [change], clock.is_exact)
     if event.members is not None and members is not None:
         yield HistoryEntry(event, clock.time(event), "", list(_changed_members(members, event.members)))

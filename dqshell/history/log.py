@@ -43,6 +43,7 @@ class LogEvent:
     members: tuple[StoredMember, ...] | None = None  # the members from this entry on
     elected: bool = False  # whether it is the first entry of its term
     version: int | None = None  # of the schema, if the transaction has written page 1
+    previous_term: int = 0  # that of the entry before it
 
 
 class _OutlineReader(LogReader):
@@ -158,7 +159,7 @@ class Log:
         elected = 0 < self.term < term
         writes_pages = frames and frames.numbers
         if writes_pages or members is not None or elected:
-            self.events.append(LogEvent(index, term, frames, members, elected, version))
+            self.events.append(LogEvent(index, term, frames, members, elected, version, self.term))
         self.term = term
         self.last = index
 

@@ -341,7 +341,8 @@ def as_before_its_recovery(home: Home, progress: ReportProgress = ignore) -> Hom
     if archive.directory.last.index + 1 != present.last.index:
         return home
     with explained("read", kept, sudo=True):
-        if find_flaw(recover_log(archive.directory, present.members), present):
+        # Any term will do, because dqshell up to 0.5.0 has written a lower one.
+        if find_flaw(replace(recover_log(archive.directory, present.members), last=present.last), present):
             return home
     return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
 

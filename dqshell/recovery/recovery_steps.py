@@ -1,9 +1,10 @@
-"""Say what is left to do after a recovery, and on which machine. No step deletes data that may be in use."""
+"""Say what is left to do after a recovery, and on which machine. No step deletes data."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from shlex import quote
 
 from ..applications import PLAIN
 from ..applications.services import Service
@@ -23,7 +24,6 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
     yield from _before_the_start(recovery)
     root = recovery.machine.root if recovery.machine else ""
     yield from _starting(recovery, recovery.application.service(root or recovery.target.path))
-    yield from _about_the_lost(recovery)
     yield from recovery.application.steps_for_lost(recovery.for_the_application)
     yield from _growing(recovery)
     for place in recovery.outdated_servers:
@@ -60,6 +60,7 @@ def _before_the_start(recovery: Recovery) -> Iterator[str]:
         yield (
             f"If this is a drill, go on only on a machine from which {application.title} cannot reach the old cluster."
         )
+    yield from _about_the_lost(recovery)  # before anything is copied, because it may lead to another recovery
     machine = recovery.machine
     if machine and machine.lacks and application.database and application.files.is_tested:
         save = shell_command("dqshell", "backup", application.database, "FILE", "--directory", target.shown)
@@ -127,15 +128,29 @@ def _about_the_lost(recovery: Recovery) -> Iterator[str]:
     if not lost:
         return
     names = recovery.for_the_application.named(*lost)
-    they_start = plural(len(lost), "it starts", "they start")
     if recovery.is_apart:
-        yield f"If this is a drill, leave {names} untouched. If not, move that data away before {they_start} again."
-    elif answers.members or answers.listening:
-        yield f"Move the data of {names} away before {they_start} again. Keep it, because it may be newer."
-    elif any(member.address in answers.unreached for member in lost):
-        yield f"Delete the data of {names} before {they_start} again. If a node was only cut off, save it first."
-    else:
-        yield f"Delete the data of {names} before {they_start} again."
+        they_start = plural(len(lost), "it starts", "they start")
+        yield f"If this is a drill, leave {names} untouched. If not, move that data aside before {they_start} again."
+        return
+    step = f"Make sure that {names} cannot start with the old data: move it aside, and keep it, as it may be newer."
+    if _is_protected_by_a_move(recovery):
+        undo = shell_command("dqshell", "recover", "--undo", recovery.target.shown)
+        old = {member.id: member.address for member in recovery.before}
+        exposed = [old[member.id] for member in recovery.kept if member.address in old.values()]
+        moves = " ".join(f"--move {quote(f'{address}=NEW_ADDRESS')}" for address in exposed)
+        step += (
+            f" If nobody can ensure that, a new address or port protects the recovered cluster: run `{undo}` now, and "
+            f"repeat the recovery with `{moves}`."
+        )
+    yield step
+
+
+def _is_protected_by_a_move(recovery: Recovery) -> bool:
+    """Whether the members can get new addresses, which the lost ones would not learn."""
+    application = recovery.application
+    if recovery.machine and application is not PLAIN:  # its archive is moved only for a drill
+        return False
+    return not (application.keeps_lost or application.move_objection(recovery.source.tables)[0])
 
 
 def _growing(recovery: Recovery) -> Iterator[str]:

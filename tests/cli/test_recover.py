@@ -69,7 +69,7 @@ def test_two_of_five_go_on(broken: Sandbox) -> None:
 
     done = within("recover", *homes(broken), *keep, "--yes")
     assert done.code == 0, done
-    leader = first if "1. Start " + first in done.stdout else second
+    leader = first if ". Start " + first in done.stdout else second
     for number in (1, 2):
         broken.start(number)
     assert rows(leader) == "1\n2\n"

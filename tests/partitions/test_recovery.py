@@ -101,7 +101,7 @@ def test_two_survivors_that_both_run_the_advised_command_choose_the_same_voter(
         words = [copies.get(word, word) for word in shlex.split(command)]
         [result] = json.loads(on(site, node.number, *words, "--yes", "-f", "json").stdout)
         voter = result["after"]["members"][0]["address"]
-        assert (result["next_steps"][0] == Facts("Copy", "back", voter)) == (voter != node.address)
+        assert (Facts("Copy", "back", voter) in result["next_steps"]) == (voter != node.address)
         voters.add(voter)
     assert len(voters) == 1
 

@@ -90,7 +90,7 @@ def test_programs_with_go_dqlite_go_on(go_nodes: GoNodes, count: int, left: list
     keep = ",".join(go_nodes.address(number) for number in left)
     done = within("recover", *(str(go_nodes.directory(number)) for number in left), "--keep", keep, "--yes")
     assert done.code == 0, done
-    first = next(number for number in left if f"1. Start {go_nodes.address(number)}." in done.stdout)
+    first = next(number for number in left if f". Start {go_nodes.address(number)}." in done.stdout)
     assert set(listed(go_nodes.directory(first))) == set(keep.split(","))
     assert infos == {number: (go_nodes.directory(number) / "info.yaml").read_bytes() for number in left}
 
@@ -117,7 +117,7 @@ def test_all_nodes_of_a_program_with_go_dqlite_move(go_nodes: GoNodes) -> None:
     done = within("recover", *(str(go_nodes.directory(number)) for number in moved), "--keep", keep, *moves, "--yes")
     assert done.code == 0, done
 
-    first = next(number for number, new in moved.items() if f"1. Start {new}." in done.stdout)
+    first = next(number for number, new in moved.items() if f". Start {new}." in done.stdout)
     source = re.search(r"Copy (\S+/cluster.yaml) into ", done.stdout)
     assert source
     for number, new in moved.items():

@@ -47,7 +47,7 @@ def app_files(directory: Path) -> None:
             "microk8s start",
             "\n4. Run: microk8s remove-node n3.invalid --force\n5. Add new nodes: microk8s add-node",
         ),
-        ("/var/snap/k8s/common/var/lib/k8s-dqlite", "snap start k8s", "run: dqshell -C k8sd inspect\n2. Start"),
+        ("/var/snap/k8s/common/var/lib/k8s-dqlite", "snap start k8s", "run: dqshell -C k8sd inspect\n3. Start"),
         ("/srv/program", "", "in the application's usual way"),
     ],
 )
@@ -99,7 +99,7 @@ def test_lxd_has_its_own_names_and_no_new_addresses(tmp_path: Path) -> None:
     assert moved.code == 7
     assert "lxd cluster edit" in moved.stderr
     done = within(*words, "--yes")
-    assert "1. Start n1.invalid:9 (one): systemctl restart lxd --no-block. " in done.stdout
+    assert "2. Start n1.invalid:9 (one): systemctl restart lxd --no-block. " in done.stdout
     assert "adds the lost member again: lxc cluster remove --force --yes two\n" in done.stdout
 
 

@@ -207,11 +207,11 @@ def test_the_plan_names_source_target_and_members():
     ]
 
 
-def test_the_voter_starts_first_and_the_lost_nodes_lose_their_data():
+def test_the_data_of_the_lost_nodes_is_moved_aside_and_then_the_voter_starts_first():
     assert list(next_steps(plan(home(2), keep=(1, 2)))) == [
+        Facts(address(3), "aside", "--undo dir2", f"--move {address(2)}", f"--move {address(1)}"),
         Facts("Start", address(2)),
         Facts("Start", address(1)),
-        Facts("Delete", address(3)),
         Facts(f"dqshell -s {address(2)} assign {address(1)} voter"),
         Facts(f"dqshell -s {address(2)} add"),
     ]
@@ -294,3 +294,8 @@ def test_an_archive_is_recovered_again_if_its_files_for_the_member_have_gone(tmp
     if is_kept:
         (tmp_path / MEMBER).touch()
     assert found.is_written == is_written
+
+
+@pytest.mark.parametrize(("application", "is_offered"), [("microk8s", True), ("lxd", False), ("microceph", False)])
+def test_a_move_is_offered_only_where_it_protects(application, is_offered):
+    assert ("--move" in next(next_steps(plan(home(1), application=application)))) == is_offered
