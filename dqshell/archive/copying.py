@@ -326,6 +326,8 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
     agreed = _last_agreed(theirs, ours)
     with open_log(DataPlace(store.path, store.path)) as log:
         last, committed = log.last, log.committed
+        if read_directory(files).recovered_at > agreed:  # unlike an election, a recovery can drop committed entries
+            committed = max([committed, *(event.index for event in log.events if event.frames)])
     run = store.files.runs()[-1]
     if last < run[0].first - 1:  # it follows a gap, and cannot be read as a log until it has a snapshot
         last, committed = run[-1].last, run[0].first - 1
@@ -391,6 +393,6 @@ def _members_of(files: Folder) -> set[tuple[int, str]]:
 
 def _other_cluster(shown: str, store: Store) -> Error:
     return Error(
-        f"{shown} lacks entries that {store.path} has: the cluster was restored, or it is another one",
+        f"{shown} lacks entries that {store.path} has: the cluster was restored or recovered, or is another one",
         advice="Keep this archive, and name a new folder. If other nodes have more, use the directory of one of them.",
     )

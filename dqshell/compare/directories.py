@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
 
+from ..data_directory.directory import read_directory
 from ..errors import ProgrammingError
 from ..history.btree import free_pages
 from ..history.changes import rows_at
 from ..history.log import Log, open_log
 from ..history.moment import Moment
 from ..recovery.data_places import DataPlace
+from ..recovery.parting import find_parting
 from ..system.progress import ReportProgress
-from .results import UNKNOWN, Compared, describe_difference
+from .results import DIFFERS, PARTED, UNKNOWN, Compared, describe_difference
 
 
 def compare_directories(
@@ -36,7 +38,17 @@ def compare_directories(
             for log in logs:
                 if log is not newest:
                     progress(f"comparing {name} in {log.place.shown}")
-                    yield _compare_logs(log, newest, name)
+                    result = _compare_logs(log, newest, name)
+                    is_suspect = result.state == DIFFERS or _last_common(log, newest) < log.last
+                    if is_suspect and _have_parted(log, newest):
+                        result.state, result.problem = DIFFERS, PARTED
+                    yield result
+
+
+def _have_parted(log: Log, other: Log) -> bool:
+    """Whether they are two clusters since a recovery, so that their last common entry says nothing about their data."""
+    parting = find_parting(read_directory(log.place.files), read_directory(other.place.files))
+    return parting is not None and parting.is_certain
 
 
 def _compare_logs(log: Log, newest: Log, database: str) -> Compared:

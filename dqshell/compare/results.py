@@ -12,6 +12,7 @@ from ..history.moment import Pages
 from ..history.schema import SCHEMA_ROOT_PAGE, Unreadable
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
+PARTED = "their logs have parted at a recovery"  # a problem
 
 _MAX_DECODED_PAGES = 1000  # pages whose rows are compared
 

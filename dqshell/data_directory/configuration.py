@@ -42,6 +42,11 @@ class Configuration:
     members: tuple[StoredMember, ...]
     index: int = 0  # of the entry that contains them; 0 if there is none
 
+    @property
+    def voters(self) -> set[int]:
+        """The ids of the voters."""
+        return {member.id for member in self.members if member.role == 0}
+
 
 def decode_configuration(data: bytes, index: int = 0) -> Configuration:
     """Decode the members. Raises Damaged."""

@@ -54,6 +54,7 @@ class DataDirectory:
     terms: list[Position] = field(default_factory=list)  # the index at which each term begins
     entries: dict[int, Fingerprint] = field(default_factory=dict)  # the term and a checksum of each, by index
     configuration: Configuration | None = None
+    recovered_at: int = 0  # the index of the last entry that seems to be from a recovery; 0 if there is none
     last: Position = NOTHING  # the last entry that can be read
     lost: Loss | None = None  # the entries that damage makes unreadable, and all after them
     left_out: list[LeftOut] = field(default_factory=list)  # transactions that the log lacks, apart from `lost`

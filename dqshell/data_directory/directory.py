@@ -15,7 +15,7 @@ from .files import Folder, HeldFolder
 from .header import HEADER_SIZE, is_older, page_count
 from .left_out import LogComparison
 from .log import LogReader
-from .metadata import decode_metadata
+from .metadata import TERM_STEP, decode_metadata
 from .misnumbered import chain_without, find_misnumbered
 from .misplaced import Misplaced
 from .names import (
@@ -330,11 +330,8 @@ class _DirectoryReader:
             raise _Stale(
                 self.reader.file, f"it has entries of term {entry.term}, after some of term {directory.last.term}"
             )
-        if entry.type == CONFIGURATION and (not directory.configuration or entry.index > directory.configuration.index):
-            try:
-                directory.configuration = decode_configuration(source.read(entry.at, entry.size), entry.index)
-            except Damaged as error:
-                raise Damaged(error.what, entry.at + error.at, error.kind) from None
+        if entry.type == CONFIGURATION:
+            self.take_members(source, entry)
         # The pages of earlier entries are in the snapshot, or were replaced by newer ones there.
         if entry.index > self.covered:
             self.collector.is_watching = is_open
@@ -346,6 +343,24 @@ class _DirectoryReader:
             directory.terms.append(Position(entry.term, entry.index))
         if entry.index >= self.covered:
             directory.last = Position(entry.term, entry.index)
+
+    def take_members(self, source: ByteSource, entry: Entry) -> None:
+        """Take in an entry with members, and note if it looks like that of a recovery. Raises Damaged."""
+        directory, old = self.directory, self.directory.configuration
+        is_latest = not old or entry.index > old.index  # otherwise, those of the snapshot count
+        try:
+            new = decode_configuration(source.read(entry.at, entry.size), entry.index)
+        except Damaged as error:
+            if not is_latest:
+                return
+            raise Damaged(error.what, entry.at + error.at, error.kind) from None
+        step = entry.term - (directory.terms[-1] if directory.terms else directory.last).term
+        begins_term_alone = step > 0 and len(new.voters) == 1
+        changes_several_voters = is_latest and old and len(old.voters ^ new.voters) > 1
+        if begins_term_alone or changes_several_voters or not 0 <= step < TERM_STEP:
+            directory.recovered_at = entry.index
+        if is_latest:
+            directory.configuration = new
 
     def take_pages(self, source: ByteSource, entry: Entry) -> None:
         """Check that a node can apply an entry, and pass its pages on. Raises Damaged."""

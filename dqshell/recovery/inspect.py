@@ -27,6 +27,7 @@ from .database_copies import Copies
 from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 from .disk import space_needed
+from .parting import Parting, describe_own_part, find_parting
 
 
 @dataclass
@@ -44,9 +45,11 @@ class Inspection:
     start: Start  # what libdqlite makes of the files
     names: Mapping[str, str]  # the application's names for the members, by address
     # `compare` fills in the rest.
-    newest: bool = False  # no other directory has a newer log
+    newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
     alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
     strange: bool = False  # it has no member in common with the newest directory
+    parting: Parting | None = None  # from the newest directory of another side; `alone` then refers to that one
+    own_part: str = ""  # what it has since then, in words
 
 
 def inspect(
@@ -179,18 +182,36 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
     newest = newest_of(inspections)
     addresses = {member.address for member in newest.directory.members}
     for inspection in inspections:
-        inspection.newest = age(inspection.directory) == age(newest.directory)
         inspection.alone = only_in(inspection.directory, newest.directory)
         own = {member.address for member in inspection.directory.members}
         inspection.strange = bool(own and addresses) and own.isdisjoint(addresses)
+        _compare_sides(inspection, inspections)
     # The log of another cluster differs anyway, and must not outvote the others.
     same_cluster = [inspection for inspection in inspections if not inspection.strange]
     for inspection, odd in zip(
         same_cluster, find_odd_entries([inspection.directory for inspection in same_cluster]), strict=True
     ):
-        if odd:
+        if odd and inspection.parting:
+            means = "Nodes take such entries for equal, and would mix the data of two clusters."
+            inspection.damage.append(Diagnosis(odd, means, "Never let the nodes of both run at the same time."))
+        elif odd:
             inspection.damage.append(odd_entry(odd))
     return newest
+
+
+def _compare_sides(inspection: Inspection, inspections: Sequence[Inspection]) -> None:
+    """Note whether a log has parted from another at a recovery, and whether it is the newest of its own side."""
+    directory = inspection.directory
+    inspection.newest = True
+    for other in sorted(inspections, key=lambda other: age(other.directory), reverse=True):
+        parting = find_parting(directory, other.directory)
+        if not parting:
+            inspection.newest &= age(directory) >= age(other.directory)
+        elif not inspection.parting:
+            inspection.parting = parting
+            inspection.own_part = f"what {other.place.shown} lacks: {describe_own_part(directory, parting)}"
+            if parting.index <= directory.last.index:
+                inspection.alone = parting.index, directory.last.index
 
 
 def newest_of(inspections: Sequence[Inspection]) -> Inspection:

@@ -13,6 +13,7 @@ from ..system.shell_command import shell_command
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
 from .inspect import age, only_in
+from .parting import Parting, describe_own_part, find_parting
 
 _MAX_LINES_PER_KIND = 5
 NOTHING_LOST = "lost: nothing"
@@ -24,13 +25,6 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
     """
     used = directories[source][1]
-    lines = _labelled_lines("damaged", [f"{source}/{finding.file}: {finding.what}" for finding in used.damage])
-    lines += _labelled_lines(
-        "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
-    )
-    unchecked = [note for note in used.notes if note.kind == UNCHECKED]
-    lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])
-    lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
     voters = _voters(used)
     whole = _whole_voters(used, directories.values())
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
@@ -39,7 +33,9 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     lost = _lost_in_source(source, used)
     dropped = []
     for shown, (_, other) in directories.items():
-        if alone := only_in(other, used):
+        if parting := find_parting(other, used):
+            lost.append(_lost_side(shown, other, source, parting))
+        elif alone := only_in(other, used):
             if age(other) > age(used):  # a newer log is passed over only if it is damaged
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
             else:
@@ -60,7 +56,24 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     elif not lost or len(voters & ids) < majority(len(voters)):
         lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")
         lost += _how_to_find_out(source, used, ids)
-    return lines + lost + dropped
+    return _about_files(source, used) + lost + dropped
+
+
+def _about_files(source: str, used: DataDirectory) -> list[str]:
+    """Name what is damaged, unchecked or unused in the directory that is used."""
+    lines = _labelled_lines("damaged", [f"{source}/{finding.file}: {finding.what}" for finding in used.damage])
+    lines += _labelled_lines(
+        "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
+    )
+    unchecked = [note for note in used.notes if note.kind == UNCHECKED]
+    lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])
+    lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
+    return lines
+
+
+def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:
+    label = "lost" if parting.is_certain else "perhaps lost"
+    return f"{label}: what only {shown} has, because it and {source} {parting}: {describe_own_part(other, parting)}"
 
 
 def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:

@@ -12,7 +12,7 @@ from ...backups.dump import CopyOptions
 from ...cluster.status.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
-from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
+from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
 from ...errors import ExitCode, InterfaceError
 from ...history.lines import lines_of
 from ...recovery.data_places import find_data
@@ -142,6 +142,9 @@ def _lines(result: Compared) -> Iterator[str]:
 
 def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     """Say what to do about differences. A node is blamed only if two others agree."""
+    if parted := next((result for result in results if result.problem == PARTED), None):
+        inspect = shell_command("dqshell", "inspect", parted.node, parted.other)
+        return f"these are two clusters, so keep the data of both. To see what each has on its own, run: {inspect}"
     first = next(result for result in results if result.state == DIFFERS)
     compared = [result for result in results if result.database == first.database and result.state in (SAME, DIFFERS)]
     # If all nodes differ from the reference in the same way, the reference is the odd one out.
@@ -156,6 +159,6 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     remove = shell_command("dqshell", "remove", address)
     add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then replace {culprit}: run `{remove}`, stop it and delete its data directory on "
+        f"back up first. Then replace {culprit}: run `{remove}`, stop it and move its data directory aside on "
         f"its machine, start it as a new node, and run `{add}` here (or name its former role)"
     )

@@ -43,6 +43,7 @@ def inspect(call: Call, *directories: str) -> Result:
     says whether the node starts, what is lost, and what to do; the exit code is then 1.
 
     With several directories, it also says which is the newest, and whether the others contain something that it lacks.
+    If their logs have parted at a recovery, it counts the transactions that each side has on its own.
     The node may be running: only its files are read.
 
     Examples:
@@ -68,7 +69,8 @@ def inspect(call: Call, *directories: str) -> Result:
         lines += [*_report(inspection, reach), ""]
     if len(inspections) > 1:
         lines += _describe_differences(inspections, newest)
-    if command := application.recover_command(newest.place.path):
+    command = application.recover_command(newest.place.path)
+    if command and not any(inspection.parting for inspection in inspections):
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
     rows = list(map(_row, inspections, reaches))
     is_damaged = any(inspection.damage for inspection in inspections)
@@ -265,6 +267,14 @@ def _paragraph(text: str, indent: str) -> list[str]:
 
 def _describe_differences(inspections: Sequence[Inspection], newest: Inspection) -> Iterator[str]:
     """Yield the lines that say which directory is the newest, and how each other one differs from it."""
+    if partings := [inspection.parting for inspection in inspections if inspection.parting]:
+        surest = max(partings, key=lambda parting: parting.is_certain)
+        yield f"These logs {surest}, so neither side replaces the other."
+        yield from _own_parts(inspections, newest.place.shown)
+        yield "Each side may have committed its transactions, and they cannot be merged."
+        yield "Keep every directory. Before you choose a side, see what each has changed:"
+        yield f"  {shell_command('dqshell', 'history', '--directory', 'DIR')}"
+        return
     if all(inspection.newest for inspection in inspections):
         yield "All end with the same entry: none is newer."
     else:
@@ -272,12 +282,20 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
     sound = [inspection for inspection in inspections if not inspection.damage]
     if sound and any(inspection.newest and inspection.damage for inspection in inspections):
         yield f"newest without damage: {newest_of(sound).place.shown}"
+    yield from _own_parts(inspections, "the newest")
+
+
+def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
+    """Yield what each directory has on its own. `newest`: how to call the one with the highest term."""
     for inspection in inspections:
-        if inspection.strange:
-            yield f"{inspection.place.shown} has none of its members: it may belong to another cluster"
+        shown = inspection.place.shown
+        if inspection.parting:
+            yield f"{shown} {'has' if inspection.parting.is_certain else 'may have'} {inspection.own_part}"
+        elif inspection.strange:
+            yield f"{shown} has none of its members: it may belong to another cluster"
         elif inspection.alone:
             first, last = inspection.alone
             which = f"entries {first} to {last}" if last > first else f"entry {first}"
-            yield f"{inspection.place.shown} has {which}, which the newest lacks: never confirmed by a majority"
+            yield f"{shown} has {which}, which {newest} lacks: never confirmed by a majority"
         elif not inspection.newest:
-            yield f"{inspection.place.shown} has nothing that the newest lacks"
+            yield f"{shown} has nothing that {newest} lacks"
