@@ -169,7 +169,8 @@ class LiveMember:
             )
         if not with_keys and _was_given_keys(new):
             notes.reminders.append(
-                f"the archive still has secrets from an earlier run with --with-keys: to take them out, delete {path}"
+                "the archive still has secrets from an earlier run with --with-keys: to take them out, "
+                f"move {path} to a safe place"
             )
         return notes
 
@@ -268,7 +269,7 @@ def _loss(old: SavedMember, new: SavedMember) -> str:
 
 
 def _would_lack(loss: str, path: str) -> Error:
-    return Error(f"the new copy would lack {loss}", advice=f"To replace the old one anyway, delete {path}.")
+    return Error(f"the new copy would lack {loss}", advice=f"To replace the old one anyway, move {path} aside.")
 
 
 def _write(member: SavedMember, path: str) -> None:

@@ -70,7 +70,7 @@ def new_backup(path: str) -> Iterator[tuple[AtomicFile, AtomicFile]]:
         if logs := logs_of(path):
             raise Refused(
                 f"{logs[0]} exists, and SQLite would apply it to the backup",
-                advice="Choose another name for the backup, or remove that file.",
+                advice="Choose another name for the backup, or move that file aside.",
             )
         yield main, manifest_file
 
@@ -300,11 +300,11 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
         problem = f"sha256 {digest}"
         if size != manifest.size:
             problem = f"{size} bytes, {manifest.size} when it was made"
-        forget = shell_command("rm", "--", manifest_of(path))
+        forget = shell_command("mv", "--", manifest_of(path), f"{manifest_of(path)}.old")
         raise Error(
             f"{path} is not the original backup: {problem}",
-            advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, remove "
-            f"its manifest, and restore it again:\n{forget}",
+            advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, move "
+            f"its manifest aside, and restore it again:\n{forget}",
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):

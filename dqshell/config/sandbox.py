@@ -112,4 +112,4 @@ def read(directory: str | Path) -> SandboxRecord:
         advice = directories.how_to_mend(error) or "Try sudo."
         raise SandboxError(f"{path} cannot be read: {reason_of(error)}", advice=advice) from None
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise SandboxError(f"{path} cannot be read: {error}", advice=f"Remove {home} by hand.") from error
+        raise SandboxError(f"{path} cannot be read: {error}", advice=f"Move {home} aside.") from error

@@ -38,7 +38,7 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
     if snapshot and snapshot.half_deleted:
         finding = Finding(snapshot.file, DELETED, f"it has the pages of the deleted {_named(snapshot.half_deleted)}")
         means = "The node starts with dqlite up to 1.18.2, but not with a later release."
-        remedy = "To upgrade this node, remove it from the cluster, delete its data, and add it as a new one."
+        remedy = "To upgrade this node, remove it from the cluster, move its data aside, and add it as a new one."
         yield Diagnosis(finding, means, remedy), is_new
     elif is_new:
         return

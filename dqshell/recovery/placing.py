@@ -29,7 +29,7 @@ _COPY_DATA = (
     'if ! ls "$new"/metadata? >/dev/null',
     'then echo "Nothing was changed, because no data of a node was found in $new." >&2; exit 1; fi',
     f'if [ -e "$new/{COPIED}" ] && ls "$data"/metadata? >/dev/null 2>&1',
-    f'then echo "This is already done; to repeat it, delete $new/{COPIED}"; exit; fi',
+    f'then echo "This is already done; to repeat it, move $new/{COPIED} away"; exit; fi',
     f'rm -f "$new/{COPIED}"',
     'mkdir -p -m 700 "$old" "$old/moving"',
     'find "$data/" -mindepth 1 -maxdepth 1 ! -name lost+found "$@" -exec mv --backup=t -t "$old/moving" {} +',

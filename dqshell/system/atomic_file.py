@@ -49,7 +49,7 @@ class AtomicFile:
             on_failure.callback(os.unlink, self.partial)
             if not replace and os.path.lexists(path):
                 raise Refused(
-                    f"{path} already exists, and is not replaced", advice="Choose another name, or remove it."
+                    f"{path} already exists, and is not replaced", advice="Choose another name, or move it aside."
                 )
             self.file.truncate()
             os.fchmod(self.file.fileno(), 0o600)  # a file that was left behind may have another mode

@@ -54,7 +54,7 @@ def inspected(home: Path, key: str = "damage") -> list[dict[str, str]]:
         ("cluster.yaml", None, CLUSTER),
         ("cluster.yaml", "\0" * 50, CLUSTER),
         ("cluster.yaml", CLUSTER.replace(HERE, THERE), CLUSTER),
-        ("join", "", "Delete"),
+        ("join", "", "Move"),
     ],
 )
 def test_inspect_names_a_wrong_file_and_recover_mends_it(home: Path, file: str, text: str | None, advice: str) -> None:

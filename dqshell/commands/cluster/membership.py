@@ -164,12 +164,12 @@ def _check_that_it_is_free(newcomer: Node, view: View) -> None:
         others = ", ".join(found.address for found in newcomer.members)
         raise Refused(
             f"{newcomer.address} belongs to another cluster, with the members {others}",
-            advice="Stop it, and start it with an empty data directory.",
+            advice="Stop it, move its data aside, and start it with an empty data directory.",
         )
     if [found.address for found in newcomer.members] == [newcomer.address]:
         raise Refused(
             f"{newcomer.address} has already formed its own cluster",
-            advice="Stop it, and start it with an empty data directory and an id that is not 1.",
+            advice="Stop it, move its data aside, and start it with an empty data directory and an id that is not 1.",
         )
 
 

@@ -119,7 +119,7 @@ class Resuming:
         session, name = self._shell.session, self._sources[0].name
         self._identity = sorted(session.addresses), session.database, name and os.path.abspath(name), item.text
         if self._first > 1 and (reason := self._record().reason(self._first)):
-            return self._refuse(reason, f"If that no longer holds, remove {self._record().path}, and try again.")
+            return self._refuse(reason, f"If that no longer holds, move {self._record().path} aside, and try again.")
         return True
 
     def end(self, place: Place) -> None:

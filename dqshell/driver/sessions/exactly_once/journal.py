@@ -118,7 +118,7 @@ def _read(path: str) -> list[Doubt]:
         advice = (
             "It is named after the session and the transaction's number: where "
             f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` shows that number as applied, it was. "
-            "Remove the file when you know."
+            "Move the file out of its folder when you know."
         )
     raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 
