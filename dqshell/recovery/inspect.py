@@ -205,9 +205,9 @@ def _compare_sides(inspection: Inspection, inspections: Sequence[Inspection]) ->
     inspection.newest = True
     for other in sorted(inspections, key=lambda other: age(other.directory), reverse=True):
         parting = find_parting(directory, other.directory)
-        if not parting:
+        if not (parting and parting.is_certain):
             inspection.newest &= age(directory) >= age(other.directory)
-        elif not inspection.parting:
+        if parting and not inspection.parting:
             inspection.parting = parting
             inspection.own_part = f"what {other.place.shown} lacks: {describe_own_part(directory, parting)}"
             if parting.index <= directory.last.index:

@@ -234,7 +234,7 @@ def test_nobody_is_told_to_delete_the_only_copy(tmp_path: Path, members: int, de
     home.closed(5, 7)
     flip(home.closed(8, 9), 50)
     [one] = look(home).damage
-    assert ("delete its data" in one.advice) == deletes
+    assert ("move its data aside" in one.advice) == deletes
     assert "dqshell recover one --keep " in one.advice
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import islice
 from textwrap import wrap
 
 import click
 
 from ...driver import ROLE_NAMES
+from ...driver.routing.conflicts import HOW_TO_CHOOSE
+from ...driver.routing.finding import Fact, Finding
+from ...driver.routing.next_steps import choose
 from ...errors import ExitCode
 from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields
@@ -171,9 +173,15 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
     by_file: dict[str, list[Diagnosis]] = {}
     for diagnosis in inspection.damage:
         by_file.setdefault(diagnosis.finding.file, []).append(diagnosis)
-    for first, *more in islice(by_file.values(), _MAX_DESCRIBED_FILES):
+    described = list(by_file.values())[:_MAX_DESCRIBED_FILES]
+    findings = [
+        Finding(first.finding.what, first.advice, inspection.place.shown, first.fact) for first, *_ in described
+    ]
+    if inspection.parting:
+        findings.append(Finding(str(inspection.parting), fact=Fact.CONFLICT))  # the comparison has its step
+    for (first, *more), chosen in zip(described, choose(findings), strict=False):
         yield ""
-        yield from _describe_damage(first, len(more))
+        yield from _describe_damage(first, len(more), chosen.step)
     if len(by_file) > _MAX_DESCRIBED_FILES:
         yield ""
         yield f"  DAMAGE in {counted(len(by_file) - _MAX_DESCRIBED_FILES, 'more file')}; -f json lists all"
@@ -236,7 +244,7 @@ def _labelled_rows(label: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
         label = ""
 
 
-def _describe_damage(diagnosis: Diagnosis, more: int) -> Iterator[str]:
+def _describe_damage(diagnosis: Diagnosis, more: int, step: str) -> Iterator[str]:
     """Describe the first damage in a file. `more`: the number of other damaged places in it."""
     title = f"  DAMAGE in {diagnosis.finding.file}"
     if diagnosis.finding.at is not None:
@@ -245,8 +253,9 @@ def _describe_damage(diagnosis: Diagnosis, more: int) -> Iterator[str]:
         title += f", and in {counted(more, 'more place')}"
     yield title
     yield from _paragraph(f"{_sentence(diagnosis.finding.what)} {diagnosis.means}", "    ")
-    yield from _paragraph(diagnosis.remedy, "    ")
-    for line in diagnosis.to_type:  # not wrapped, so that it can be copied
+    remedy, *to_type = step.split("\n")
+    yield from _paragraph(remedy, "    ")
+    for line in to_type:  # not wrapped, so that it can be copied
         yield f"      {line}"
 
 
@@ -272,7 +281,8 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
         yield f"These logs {surest}, so neither side replaces the other."
         yield from _own_parts(inspections, newest.place.shown)
         yield "Each side may have committed its transactions, and they cannot be merged."
-        yield "Keep every directory. Before you choose a side, see what each has changed:"
+        yield HOW_TO_CHOOSE
+        yield "Keep every directory. To see what each side has changed, run:"
         yield f"  {shell_command('dqshell', 'history', '--directory', 'DIR')}"
         return
     if all(inspection.newest for inspection in inspections):
