@@ -8,6 +8,7 @@ from dataclasses import replace
 from time import gmtime, strftime
 
 from ..applications import PLAIN, Application
+from ..cluster.status.agreement import doubt_about_leader
 from ..cluster.status.node import View
 from ..data_directory.damage import DELETED
 from ..data_directory.description import NOTHING
@@ -61,7 +62,12 @@ def causes(
     if address and is_removed:
         join = _ending_with(application.add_command())
         step = f"Do not start it with this data. Move that aside, and let it join as a new member{join}"
-        yield Finding(f"{subject} is not a member any more", step, address, Fact.WRONGLY_LISTED)
+        yield Finding(
+            f"{subject} is not a member any more",
+            f"{doubt_about_leader(view)} {step}".lstrip(),
+            address,
+            Fact.WRONGLY_LISTED,
+        )
         return
     faults = [
         *_address_faults(inspection, application, view, address),
@@ -185,7 +191,7 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
         step = "First find out why the others reject this machine."
         return Finding(f"is {state}, and no fault was found in its log", step, fact=Fact.STOPPED)
     running = f"is running ({inspection.reason})"
-    if inspection.running and address in absent.unusable:
+    if inspection.reason and address in absent.possible_nodes:
         return Finding(f"{running}, but cannot be asked", "Check the certificates, and see its log.")
     if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
         step = f"Here, run: {shell_command('dqshell', 'health', '-s', address)}"

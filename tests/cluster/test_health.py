@@ -9,6 +9,7 @@ import pytest
 from dqshell.applications import by_name
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.node import View, mistaken
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.absent import NotAwaited
@@ -271,3 +272,18 @@ def test_the_removal_of_a_voter_that_may_be_gone_is_named(error: NodeUnreachable
     assert Health(view, {}, None).hint == Facts("other members", "incus cluster remove --force --yes n3")
     cluster.kill(2)
     assert "remove" not in judge(cluster).hint  # that needs a majority
+
+
+def test_a_first_node_that_leads_alone_may_be_the_one_without_the_data() -> None:
+    cluster = voters(1)
+    cluster.stranger("n2.invalid:1").members = voters(3).members
+    assert judge(cluster).warnings == [Facts("n1.invalid:1 has lost its data", "dqshell inspect")]
+
+
+def test_without_a_majority_no_drained_node_may_go_down() -> None:
+    cluster = Cluster(VOTER, VOTER, VOTER, SPARE)
+    cluster.nodes[3].weight = DRAINED_WEIGHT
+    assert "may go down" in str(judge(cluster))
+    cluster.kill(2)
+    cluster.kill(3)
+    assert "may go down" not in str(judge(cluster))

@@ -55,6 +55,27 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "`health` gave steps for both of two clusters, and offered to remove a node during its reboot.",
+        {
+            "c5949ce": """test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept
+                test_of_two_clusters_the_old_one_is_kept test_two_clusters_are_recognised_while_the_recovered_node_runs
+                test_two_clusters_are_recognised_if_only_the_recovered_node_is_named
+                test_a_drained_voter_that_stays_off_is_named_and_removed""",
+        },
+    ),
+    Difference(
+        "Advice deleted files, and `recover` started a node before the lost ones were kept from returning.",
+        {
+            "c5949ce": """test_lxd_has_its_own_names_and_no_new_addresses test_programs_with_go_dqlite
+                test_inspect_names_a_wrong_file_and_recover_mends_it""",
+        },
+    ),
+    Difference(
+        "For that reason, the start is no longer step 1. This test then takes the second of its nodes for the voter.",
+        {"c5949ce": "test_two_of_five_go_on"},
+        sometimes=True,
+    ),
+    Difference(
         "An archive trusted a member's files by their names. These tests use the text 'x' as keys and certificates.",
         {
             "242daa3": """test_keys_are_kept_only_on_request test_the_files_of_a_former_member_do_not_count

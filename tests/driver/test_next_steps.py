@@ -78,6 +78,11 @@ CHOICES = {
         [Facts("mend the fault of a:1, and start b:1"), "Rename"],
     ),
     "that, and lost data": ([NO_LEADER, DAMAGED], outage(c="ABC"), [Facts("start b:1.", "--keep c:1"), LOST]),
+    "that, on the machine of a spare": (
+        [NO_LEADER, STOPPED],
+        outage(c="BCD-a"),
+        [Facts("start b:1 and d:1", "Before any recovery, also start a:1"), "Start"],
+    ),
     "too few have their data": ([NO_LEADER, DAMAGED], outage(c="AC"), [Facts("form a new", "--keep c:1"), LOST]),
     "only a spare answers": ([NO_LEADER, DAMAGED], outage(c="A-c"), ["Recover"]),
 }
@@ -103,8 +108,9 @@ LISTS = {
     "a plain loss": ({"c": "ABCd-e", "d": "ABCd-e", "e": ""}, Facts("Start a:1 and b:1", "c:1,d:1,e:1 DIR1 DIR2`")),
     "a removed stand-by": ({"c": "ABC", "d": "ABCd"}, Facts("Start a:1 and b:1", "--keep c:1 DATA_DIR")),
     "only the roles differ": ({"c": "ABCd", "d": "ABcD"}, Facts("Start a:1 and b:1", "DIR1 DIR2")),
+    "a spare has an old list": ({"c": "ACD", "d": "ABD-c"}, Facts("Start a:1 and b:1", "--keep c:1,d:1 DIR1 DIR2")),
     # The spare may also be the last real voter, and the other node one that it has replaced.
-    "a spare has an old list": ({"c": "ACE", "d": "ABD-c"}, Facts("Start a:1 and b:1", "DIR1 DIR2")),
+    "that list lacks the voter": ({"c": "ABC", "d": "ABD-c"}, Facts("Start a:1 and b:1", "dqshell inspect")),
     "two spares have": ({"c": "ACF", "d": "ABD-ce", "e": "AEG"}, Facts("Start a:1 and b:1")),
     "an unrelated cluster": ({"c": "ABC", "x": "XYZ"}, Facts("Start a:1 and b:1")),
     "a voter does not know its role": ({"a": "AB", "b": "A"}, Facts("vote of b:1", "recover --keep a:1,b:1")),

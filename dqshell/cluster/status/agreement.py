@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...driver import SPARE, VOTER, ServerInfo, role_name
-from ...driver.routing.cluster_identity import keys
+from ...driver.routing.cluster_identity import distinctive, keys
 from ...driver.routing.conflicts import conflict
 from ...driver.routing.finding import Fact, Finding
 from ...driver.routing.next_steps import choose
@@ -44,6 +44,16 @@ def about_several_clusters(view: View) -> list[Finding]:
     if {member.address for member in first.members}.isdisjoint(member.address for member in second.members):
         return [Finding(several)]
     return [conflict(several, "Neither gets the writes of the other, so stop the programs that write.")]
+
+
+def doubt_about_leader(view: View) -> str:
+    """What to check before a node is given up because a first node leads alone; otherwise ""."""
+    if view.leader is None or distinctive(keys(view.leader.members)):
+        return ""
+    return (
+        f"It looks the same if {view.leader.address} has lost its data, and has begun anew. If that is possible, "
+        f"compare both directories with `{remote_command('dqshell', 'inspect')}`."
+    )
 
 
 def disagreements(view: View) -> list[str]:
@@ -121,6 +131,8 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
     if not view.leader_is_confirmed or several_clusters(view):
         return None  # its list may be the right one
     text, step = "thinks it is a member, but was removed", "stop it, and move its data aside"
+    if doubt := doubt_about_leader(view):
+        step = f"{doubt} Otherwise, {step}"
     if view.application is not None and view.application.takes_in_again:
         remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
         text = f"was removed, but {view.application.title} will add it again"

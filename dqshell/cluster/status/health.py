@@ -348,7 +348,7 @@ def _about_drained_members(view: View) -> Iterator[Finding]:
         if not node.is_drained or node.role is None:
             continue
         is_needed = node.role == VOTER and node not in view.cut_off and not without_them.works
-        text = "is drained, so it may go down"
+        text = "is drained, so it may go down" if view.majority_answers else "is drained"
         if node.drain_marker is not None and node.drain_marker.is_rolling:  # it may have restarted already
             text = "is drained, and not back in service yet"
         elif is_needed:

@@ -52,7 +52,8 @@ def _step_in_outage(finding: Finding, findings: Sequence[Finding], outage: Outag
     lost = _nodes_with(findings, Fact.DATA_LOST) - _nodes_with(findings, Fact.FILE_HIDDEN)
     if lost and outage.lists and not outage.has_other_data:
         return ""  # only spares answer, so the damaged node's own step has the last resort
-    return outage.way_back(lost, faulty=_nodes_with(findings, Fact.FAULT, Fact.FILE_HIDDEN))
+    faulty = _nodes_with(findings, Fact.FAULT, Fact.FILE_HIDDEN)
+    return outage.way_back(lost, faulty, sound=_nodes_with(findings, Fact.STOPPED) - faulty)
 
 
 def _nodes_with(findings: Sequence[Finding], *facts: Fact) -> set[str]:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...errors import Error, Unavailable
-from ...system.shell_command import shell_command
+from ...system.shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed, plural
 from ..transport.via import Via
@@ -69,8 +69,8 @@ class Outage:
                 return [Finding(text, f"Start nothing, and run `{health}`. {go_to(stranger)}", fact=Fact.CONFLICT)]
         return conflicts_in({**self.lists, **self.strangers})
 
-    def way_back(self, lost: Collection[str], faulty: Collection[str]) -> str:
-        """The step toward a leader; "" if none is known. `lost` nodes must not start, and `faulty` ones cannot yet."""
+    def way_back(self, lost: Collection[str], faulty: Collection[str], sound: Collection[str]) -> str:
+        """The step toward a leader; "" if none is known. The arguments are stopped nodes whose files were read."""
         if not self.lists:
             return self._how_to_connect()
         absent = self.absent(address for address in self.voters or sorted(self.errors) if address not in lost)
@@ -83,6 +83,8 @@ class Outage:
         step = absent.how_to_get_back(faulty)
         if absent.silent or absent.possible_nodes:
             return step
+        if unheard := sorted(set(sound).difference(self.voters)):  # its data may be the newest
+            return f"{step}. Before any recovery, also start {listed(unheard)}, and check again"
         loss = "The last changes may be lost"
         if not self.has_other_data:
             loss = "A spare gets no changes, so a backup or an archive may have much newer data"
@@ -136,4 +138,11 @@ class Outage:
         remaining = [member for member in self.members if member.address in self.lists]
         spares = [member.address for member in remaining if member.role == SPARE]
         without_data = [address for address in spares if address not in voters_in(self.lists[address])]
+        voting = [self.lists[address] for address in spares if address not in without_data]
+        if not all(keys(remaining) <= keys(members) for members in voting):
+            inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
+            return (
+                f"compare copies of the data of {listed([member.address for member in remaining])} with `{inspect}`. "
+                "Recover from the newest, and keep only members that it lists"
+            )
         return how_to_recover([member.address for member in remaining], without_data)

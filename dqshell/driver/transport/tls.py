@@ -384,6 +384,8 @@ class Client:
             remedy = "If this is the right node, use --server-name with a name in its certificate, or --pin."
         elif "expired" in reason:
             remedy = f"{HOW_TO_RENEW} Until then, --pin accepts it regardless of dates, if this is the right node."
+        elif self.own and self.own.days_left < 0:
+            remedy = "Renew ours. If the nodes share one pair, copy their new one."
         elif "not yet valid" in reason:
             remedy = f"Check the clocks of both machines: here it is {certificate.today()}."
         return NodeUnreachable(
