@@ -239,7 +239,13 @@ def test_a_node_whose_certificate_has_expired(home: Path) -> None:
     with listener(over_tls(pair)) as address:
         error = failure(address, Tls(*pair))
     assert error.message == Facts("not trusted", "has expired")
-    assert "(EXPIRED)" in error.advice
+    assert error.advice == Facts("EXPIRED", "Renew")
+
+
+def test_only_our_copy_of_the_shared_pair_has_expired(home: Path, shared: Pair) -> None:
+    pair = make(home, "left-behind", "DNS:past", until="20210101000000Z")
+    with listener(over_tls(shared)) as address:
+        assert failure(address, Tls(*pair)).advice == Facts("EXPIRED", "Renew ours")
 
 
 def test_a_certificate_of_the_future_means_that_a_clock_is_wrong(home: Path, shared: Pair) -> None:
