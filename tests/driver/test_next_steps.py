@@ -22,18 +22,21 @@ from tests.facts import Facts
 def members(word):
     with_data, _, spares = word.partition("-")
     roles = {letter.lower(): VOTER if letter.isupper() else STANDBY for letter in with_data}
-    return [ServerInfo(ord(name), f"{name}:1", role) for name, role in (roles | dict.fromkeys(spares, SPARE)).items()]
+    return [
+        ServerInfo(ord(name), f"{name}.invalid:1", role)
+        for name, role in (roles | dict.fromkeys(spares, SPARE)).items()
+    ]
 
 
 def outage(**words):
     """These nodes answer with these lists, and have done so for long. The other members are down."""
-    lists = {f"{name}:1": members(word) for name, word in words.items()}
+    lists = {f"{name}.invalid:1": members(word) for name, word in words.items()}
     listed = lists[believed(lists)]
     errors = {member.address: NodeUnreachable("refused") for member in listed if member.address not in lists}
     return Outage(listed, lists, errors, seconds=15)
 
 
-def found(fact, step, node="a:1"):
+def found(fact, step, node="a.invalid:1"):
     return Finding("something is wrong", step, node, fact)
 
 
@@ -53,37 +56,45 @@ CHOICES = {
     "a drained node is overdue": ([ABSENT, found(Fact.DRAINED, "")], None, ["Remove"]),
     "an evacuated member": ([ABSENT, found(Fact.IN_MAINTENANCE, "Restore")], None, ["Restore"]),
     "on the machine of a drained node": ([ABSENT, STOPPED, DRAINED], None, ["Start"]),
-    "another node is drained": ([ABSENT, found(Fact.DRAINED, "Undrain", "b:1")], None, ["Remove", "Undrain"]),
+    "another node is drained": ([ABSENT, found(Fact.DRAINED, "Undrain", "b.invalid:1")], None, ["Remove", "Undrain"]),
     "a stopped node needs no restart": ([found(Fact.NEEDS_RESTART, "Restart"), STOPPED], None, ["Start"]),
     "all faults come before a start": ([STOPPED, FULL, found(Fact.FAULT, "Renew")], None, ["Make room", "Renew"]),
     "a node that is no member": ([STOPPED, FULL, found(Fact.WRONGLY_LISTED, "Join")], None, ["Join"]),
     "damage in two files": ([FULL, DAMAGED, DAMAGED], None, ["Recover"]),
     "a file was only renamed": ([DAMAGED, RENAMED], None, ["Rename"]),
     "the cluster has two faults": ([Finding("x", "One"), found(Fact.IN_MAINTENANCE, "Two", "")], None, ["One", "Two"]),
-    "two clusters": ([ABSENT, conflict("x"), found(Fact.FAULT, "Restart", "b:1")], None, [NO_SIDE]),
+    "two clusters": ([ABSENT, conflict("x"), found(Fact.FAULT, "Restart", "b.invalid:1")], None, [NO_SIDE]),
     "a conflict without a leader": ([NO_LEADER, STOPPED, conflict("x")], outage(c="ABC"), [NO_SIDE]),
     "a lost majority": (
-        [NO_LEADER, ABSENT, DRAINED, found(Fact.WRONGLY_LISTED, "Join", "c:1")],
+        [NO_LEADER, ABSENT, DRAINED, found(Fact.WRONGLY_LISTED, "Join", "c.invalid:1")],
         outage(c="ABC"),
-        [Facts("start a:1 and b:1", "recover --keep c:1")],
+        [Facts("start a.invalid:1 and b.invalid:1", "recover --keep c.invalid:1")],
     ),
     "that, and a full disk": (
         [NO_LEADER, FULL],
         outage(c="ABC"),
-        [Facts("mend the fault of a:1, and start b:1"), "Make room"],
+        [Facts("mend the fault of a.invalid:1, and start b.invalid:1"), "Make room"],
     ),
     "that, and a renamed file": (
         [NO_LEADER, DAMAGED, RENAMED],
         outage(c="ABC"),
-        [Facts("mend the fault of a:1, and start b:1"), "Rename"],
+        [Facts("mend the fault of a.invalid:1, and start b.invalid:1"), "Rename"],
     ),
-    "that, and lost data": ([NO_LEADER, DAMAGED], outage(c="ABC"), [Facts("start b:1.", "--keep c:1"), LOST]),
+    "that, and lost data": (
+        [NO_LEADER, DAMAGED],
+        outage(c="ABC"),
+        [Facts("start b.invalid:1.", "--keep c.invalid:1"), LOST],
+    ),
     "that, on the machine of a spare": (
         [NO_LEADER, STOPPED],
         outage(c="BCD-a"),
-        [Facts("start b:1 and d:1", "Before any recovery, also start a:1"), "Start"],
+        [Facts("start b.invalid:1 and d.invalid:1", "Before any recovery, also start a.invalid:1"), "Start"],
     ),
-    "too few have their data": ([NO_LEADER, DAMAGED], outage(c="AC"), [Facts("form a new", "--keep c:1"), LOST]),
+    "too few have their data": (
+        [NO_LEADER, DAMAGED],
+        outage(c="AC"),
+        [Facts("form a new", "--keep c.invalid:1"), LOST],
+    ),
     "only a spare answers": ([NO_LEADER, DAMAGED], outage(c="A-c"), ["Recover"]),
 }
 
@@ -105,15 +116,30 @@ LISTS = {
     "a recovery that has kept all": ({"a": "Abc", "b": "ABC"}, NO_SIDE),
     "a recovered node that the others have demoted": ({"a": "A", "b": "BCD-a"}, NO_SIDE),
     "the stand-by of a recovered node": ({"b": "Ab", "c": "ABC"}, NO_SIDE),
-    "a plain loss": ({"c": "ABCd-e", "d": "ABCd-e", "e": ""}, Facts("Start a:1 and b:1", "c:1,d:1,e:1 DIR1 DIR2`")),
-    "a removed stand-by": ({"c": "ABC", "d": "ABCd"}, Facts("Start a:1 and b:1", "--keep c:1 DATA_DIR")),
-    "only the roles differ": ({"c": "ABCd", "d": "ABcD"}, Facts("Start a:1 and b:1", "DIR1 DIR2")),
-    "a spare has an old list": ({"c": "ACD", "d": "ABD-c"}, Facts("Start a:1 and b:1", "--keep c:1,d:1 DIR1 DIR2")),
+    "a plain loss": (
+        {"c": "ABCd-e", "d": "ABCd-e", "e": ""},
+        Facts("Start a.invalid:1 and b.invalid:1", "c.invalid:1,d.invalid:1,e.invalid:1 DIR1 DIR2`"),
+    ),
+    "a removed stand-by": (
+        {"c": "ABC", "d": "ABCd"},
+        Facts("Start a.invalid:1 and b.invalid:1", "--keep c.invalid:1 DATA_DIR"),
+    ),
+    "only the roles differ": ({"c": "ABCd", "d": "ABcD"}, Facts("Start a.invalid:1 and b.invalid:1", "DIR1 DIR2")),
+    "a spare has an old list": (
+        {"c": "ACD", "d": "ABD-c"},
+        Facts("Start a.invalid:1 and b.invalid:1", "--keep c.invalid:1,d.invalid:1 DIR1 DIR2"),
+    ),
     # The spare may also be the last real voter, and the other node one that it has replaced.
-    "that list lacks the voter": ({"c": "ABC", "d": "ABD-c"}, Facts("Start a:1 and b:1", "dqshell inspect")),
-    "two spares have": ({"c": "ACF", "d": "ABD-ce", "e": "AEG"}, Facts("Start a:1 and b:1")),
-    "an unrelated cluster": ({"c": "ABC", "x": "XYZ"}, Facts("Start a:1 and b:1")),
-    "a voter does not know its role": ({"a": "AB", "b": "A"}, Facts("vote of b:1", "recover --keep a:1,b:1")),
+    "that list lacks the voter": (
+        {"c": "ABC", "d": "ABD-c"},
+        Facts("Start a.invalid:1 and b.invalid:1", "dqshell inspect"),
+    ),
+    "two spares have": ({"c": "ACF", "d": "ABD-ce", "e": "AEG"}, Facts("Start a.invalid:1 and b.invalid:1")),
+    "an unrelated cluster": ({"c": "ABC", "x": "XYZ"}, Facts("Start a.invalid:1 and b.invalid:1")),
+    "a voter does not know its role": (
+        {"a": "AB", "b": "A"},
+        Facts("vote of b.invalid:1", "recover --keep a.invalid:1,b.invalid:1"),
+    ),
     "its list may be the newer one": ({"a": "AB", "b": "C-b"}, Facts("no cause")),
 }
 
