@@ -9,6 +9,7 @@ from ...driver import Connection, Listener
 from ...driver.quirks.releases import MIXES_PAGES, identify
 from ...errors import (
     Abandoned,
+    AdministrationFailed,
     Error,
     Interrupted,
     LeaderElsewhere,
@@ -18,6 +19,7 @@ from ...errors import (
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
+from ...wording import listed
 from ..planning.approval import Lapsed
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
@@ -38,6 +40,9 @@ _log = Logger(__name__)
 # gets another chance with each heartbeat, twice a second, and until then a transfer to it would stop the writes.
 SHORT_REST_SECONDS = 0.25
 LONG_REST_SECONDS = 2.0
+
+# The pause before a voter that may lag gets another try. It grows, because a try that fails stops the writes for 3 s.
+_FIRST_CATCH_UP_SECONDS = 15.0
 
 _QUICK_TRANSFER_MS = 50.0  # a transfer takes a few, and an election comes after thousands
 _SLOW_TRANSFER_MS = 500.0  # milliseconds that a transfer may take on a busy machine
@@ -69,6 +74,8 @@ class LeadershipRound:
         self._listener = listener
         self._policy = policy
         self._rest = rest
+        self._begun = clock.monotonic()
+        self._catch_up_pause = _FIRST_CATCH_UP_SECONDS
         self._view = View([])
         self._last_transfer: TransferPlan | None = None
         self._checked_before = set(findings.heard)
@@ -96,6 +103,34 @@ class LeadershipRound:
                 continue
             tried.add(next_leader)
             self._move_to(next_leader)
+
+    def lagging(self, candidates: Collection[str]) -> list[str]:
+        """Those of the `candidates` that may only need time to catch up, and have enough of it left for another try.
+
+        Such a voter does not take over. Or it names no leader, because the heartbeats wait behind its data.
+        """
+        findings = self.findings
+        online = {node.address for node in self._view.nodes if node.is_online}
+        if self.is_given_up or not online.issuperset([*candidates, *findings.leaders]):
+            return []
+        refused = {one for one, error in findings.failed.items() if isinstance(error, AdministrationFailed)}
+        behind = [one for one in candidates if one in refused or one not in findings.heard[findings.leader]]
+        have_led = {*findings.leaders, *self._policy.former_leaders}  # on dqlite 1.18.2, they must not get another try
+        return [one for one in behind if one not in have_led and self._time_left(one) > _FIRST_CATCH_UP_SECONDS]
+
+    def wait_for(self, lagging: Sequence[str]) -> None:
+        """Give these voters time to catch up, and forget that they have failed."""
+        pause = min(self._catch_up_pause, max(map(self._time_left, lagging)))
+        self._catch_up_pause *= 2
+        self._listener.notice(
+            f"{listed(lagging)} cannot take the leadership yet, and may be catching up; trying again in {pause:.0f} s"
+        )
+        clock.sleep(pause)
+        for address in lagging:
+            self.findings.failed.pop(address, None)
+
+    def _time_left(self, address: str) -> float:
+        return self._begun + self._policy.restarted.get(address, self._target.wait) - clock.monotonic()
 
     def end_on_best(self, candidates: Collection[str], by_class: bool = True) -> None:
         """Move the leadership back to one of the `candidates` that has led, if that is worth an election: because more

@@ -196,10 +196,19 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     is_in_series = step.earlier is not None
     rest = LONG_REST_SECONDS if is_in_series else SHORT_REST_SECONDS
     leadership = LeadershipRound(findings, target, listener, policy, rest, step.node.address)
-    leadership.pass_around(lambda: _best_group(step))
+    candidates = [one.address for one in step.candidates]
+
+    def wanted() -> Sequence[str]:
+        # No other voter stands in for one that we have restarted, because the later checks need that one.
+        return () if policy.restarted.keys() & leadership.lagging(candidates) else _best_group(step)
+
+    leadership.pass_around(wanted)
+    while not _has_succeeded(step) and (lagging := leadership.lagging(candidates)):
+        leadership.wait_for(lagging)
+        leadership.pass_around(wanted)
     if _has_succeeded(step):
         leadership.end_on_best(_best_group(step), by_class=not is_in_series)
-    leadership.note_dead_voters([one.address for one in step.candidates])
+    leadership.note_dead_voters(candidates)
     if _has_succeeded(step):  # still, after that move
         _log.info("the quorum check without %s has passed", step.node.address)
         for address in findings.failed:

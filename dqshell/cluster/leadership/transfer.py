@@ -25,7 +25,7 @@ from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
 from ..planning.second_look import look_again
-from ..status.findings import CHECK_THE_NETWORK
+from ..status.findings import IF_CUT_OFF
 from ..status.node import Node, View
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
@@ -91,7 +91,7 @@ def _best(view: View, policy: Policy) -> Node:
         if node.restart_reason and node.is_online and not node.is_leader:
             raise _needs_restart(node)
     if view.cut_off:
-        raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
+        raise Refused("no other voter follows the leader, so the leadership cannot move", advice=IF_CUT_OFF)
     absent = view.absent(view.voters)
     advice = absent.about_those_not_down() or "Add another voter first."
     if absent.down:
@@ -113,7 +113,7 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
             advice=silence or f"Start {node.address} first, or name no node to choose the best voter.",
         )
     if node in view.cut_off:
-        raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=CHECK_THE_NETWORK)
+        raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=IF_CUT_OFF)
     if node.restart_reason and not node.is_leader:
         raise _needs_restart(node)
 

@@ -9,10 +9,12 @@ from ...driver import Connection, Listener
 from ...driver.node.restart_marker import set_weight
 from ...errors import Cancelled, DatabaseError, Error, Outcome, Refused
 from ...system.log import Logger
+from ...wording import listed
 from ..planning import drain_records
 from ..planning.approval import Approval
 from ..planning.plan import Plan
 from ..planning.policy import Policy
+from ..status.countdown import Countdown
 from ..status.drain_marker import DrainMarker, read_marker, this_user
 from ..status.kept_connections import borrow
 from ..status.node import View
@@ -69,6 +71,23 @@ class Administrator:
         """The same, and its members with all that is known about them."""
         view = self.survey(patient)
         return view, self.known_members()
+
+    def wait_while_cut_off(self, voters: Sequence[str], seconds: float) -> None:
+        """Look again, for so long, while all of these voters answer, but do not follow the leader.
+
+        A voter that catches up loses the leader now and then, because the heartbeats wait behind its data.
+        """
+
+        def are_cut_off() -> bool:
+            return {node.address for node in self.view.cut_off}.issuperset(voters)
+
+        if not (voters and seconds and are_cut_off()):
+            return
+        names = listed(voters)
+        self.listener.notice(f"waiting up to {seconds:g} s for {names}, which may be catching up, to follow the leader")
+        countdown = Countdown(seconds, self.listener)
+        while are_cut_off() and countdown.keep_waiting(f"waiting for {names}"):
+            self.survey()
 
     def known_members(self) -> list[Member]:
         """The members of the latest view."""

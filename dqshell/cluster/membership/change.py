@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from copy import copy
 from functools import partial
 
 from ...driver import VOTER, Listener
@@ -100,7 +101,10 @@ class _StepRunner:
         if isinstance(step, AssignStep) and step.role != VOTER:
             self._free_from_leadership(step)
         check = partial(self._check_before_request, step)
-        MemberChange(step, self._target, self._listener, check, self._policy.awaited).carry_out()
+        target = copy(self._target)
+        if isinstance(step, AssignStep) and step.role == VOTER:  # that ends only when the node has caught up
+            target.wait = self._policy.restarted.get(step.address, target.wait)
+        MemberChange(step, target, self._listener, check, self._policy.awaited).carry_out()
         return str(step)
 
     def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:

@@ -31,6 +31,7 @@ class Policy:
     needs_proof     refuse a change if its quorum check is withheld to spare the leader
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
+    restarted       the seconds that each node which this command has restarted may take to catch up, by address
     approval        that of the plan which is being carried out; see second_look.py
     """
 
@@ -44,6 +45,7 @@ class Policy:
     former_leaders: set[str] = field(default_factory=set)
     needs_proof: bool = False
     approval: Approval | None = None
+    restarted: dict[str, float] = field(default_factory=dict)
     _addresses: dict[str, str] = field(default_factory=dict)  # by name; to ask the application for names takes a query
 
     def members(self, view: View) -> list[Member]:

@@ -11,13 +11,16 @@ from ...driver.routing.finding import Finding
 from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
 
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
+UNLESS_RESTARTED = "But a node that has just been restarted may still be catching up: then try again in a minute."
+IF_CUT_OFF = f"{CHECK_THE_NETWORK} {UNLESS_RESTARTED}"
 
 
 def likely_causes(voter: str) -> str:
     """Where to look if a voter that names the leader fails to take over. Its answers do not tell the cause."""
     return (
-        f"The cause is not known. First {run_health_on([voter])}. If that shows no fault, check whether {voter} cannot "
-        "connect to the other voters (firewalls, in both directions), or lags behind (its link and its disk)."
+        f"If {voter} has just been restarted, it may still be catching up, so try again in a minute. Otherwise, "
+        f"{run_health_on([voter])}. If that shows no fault, check whether {voter} cannot connect to the other voters "
+        "(firewalls, in both directions), or lags behind (its link and its disk)."
     )
 
 

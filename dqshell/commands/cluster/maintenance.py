@@ -47,9 +47,10 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
 
     The result says "can go down" only if dqshell has checked that the other voters can commit without NODE. If NODE
     stays a voter, this needs a quorum check, which moves the leadership from one of the other voters to the next, until
-    enough of them have led. If the check fails, the
-    exit code is 7. It is skipped with --no-proof, in a script without --yes, and if it might harm the leader; the
-    result then says "not proven". With `-f json`, the key "proven" tells whether the node can go down.
+    enough of them have led. If the check fails, the exit code is 7. If another voter may still be catching up after a
+    restart, a --wait such as 300 lets dqshell try again. The check is skipped with --no-proof, in a script without
+    --yes, and if it might harm the leader; the result then says "not proven". With `-f json`, the key "proven" tells
+    whether the node can go down.
 
     Before an unattended reboot, use --strict. It refuses while any other member is down, drained, offline or
     evacuated, and if the quorum check is not possible. Of several machines that ask at once, at most one succeeds.
@@ -66,8 +67,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     if strict and operator.force:
         raise ConfigurationError("--strict and --force exclude each other")
     operator.policy.needs_proof = strict
-    view, members = operator.members()
-    node = member(view, members, wanted)
+    node, members = _look_before_drain(operator, wanted)
     if strict:
         reboot_gate.check_the_others(operator, node)
     plan = _show_drain(operator, plans.drain(members, node), node, no_proof)
@@ -88,6 +88,16 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     text = f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}"
     steps = [*marking, *operator.taken]
     return _drain_result(operator, node, steps, members, operator.known_members(), text, is_proven=result.is_proven)
+
+
+def _look_before_drain(operator: Operator, wanted: str) -> tuple[Member, Members]:
+    """The node, and all members. A voter that is needed, and may be catching up, first gets time for that."""
+    view, members = operator.members()
+    node = member(view, members, wanted)
+    if plans.drain(members, node).dangers and not (operator.force or operator.dry_run):
+        operator.wait_while_cut_off([one.address for one in view.cut_off if one.id != node.id], operator.target.wait)
+        members = operator.known_members()
+    return still_present(members, node.id, node.address), members
 
 
 def _drain_result(
@@ -178,8 +188,9 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 @change_options
 def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
-    the roles that `drain` has changed, and waits until the node has caught up. Run it on the machine where you ran
-    `drain`. If a rolling restart has stopped at NODE, undrain cancels that run, so the next one starts over.
+    the roles that `drain` has changed, and waits until the node has caught up, if that can be seen. Run it on the
+    machine where you ran `drain`. If a rolling restart has stopped at NODE, undrain cancels that run, so the next one
+    starts over.
 
     It does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because its
     machine may still be shutting down.

@@ -73,8 +73,8 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     succeeds.
 
     dqshell watches the node itself, and does not rely on the exit code of --exec. If that command fails, you get a
-    warning. Without --yes, you are also asked whether to go on. Each node has 900 seconds to restart, and 900 more to
-    become ready; a --wait above 0 changes that.
+    warning. Without --yes, you are also asked whether to go on. Each node has 900 seconds to restart, and as many to
+    become ready, and to catch up; a --wait above 0 changes that.
 
     The run stops at the first problem, and shows the state of each node. Run it again on the same machine to
     continue from there, also after Ctrl-C or a reboot of this machine, whose node comes last.
@@ -176,6 +176,7 @@ def _options(call: Call, checks: bool) -> Options:
         stable=_DEFAULT_STABLE_SECONDS if values["stable"] is None else values["stable"],
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
+        is_dry_run=bool(values["dry_run"]),
         instruct=partial(call.console.tell, "notice", shown=True),  # even with --quiet
         confirm=call.console.confirm,
     )

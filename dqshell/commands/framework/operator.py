@@ -20,6 +20,7 @@ from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy
+from ...cluster.status.findings import UNLESS_RESTARTED
 from ...cluster.status.node import View
 from ...cluster.status.quorum import Member, Standing
 from ...cluster.status.target import Target
@@ -103,7 +104,10 @@ class Operator(Administrator):
         for member in plan.before:
             self._remark_on(member, plan)
         if plan.dangers and not self.force:
-            advice = f"{remedy(plan)} --force does it anyway.".lstrip()
+            advice = remedy(plan)
+            if advice and any(member.cut_off for member in plan.before):
+                advice += f" {UNLESS_RESTARTED}"
+            advice = f"{advice} --force does it anyway.".lstrip()
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
         for danger in plan.dangers:
             self.console.caveat(f"forced, although {danger}")

@@ -21,6 +21,7 @@ class Options:
     stable        seconds for which it must then stay up
     skips_absent  leave out nodes that are down or drained at the start, instead of refusing
     start_over    ignore which nodes an earlier run has restarted
+    is_dry_run    only the schedule is wanted
     instruct      tells a person to do something
     confirm       asks a person whether to go on, and raises Refused if not; with --yes, it does nothing
     """
@@ -36,5 +37,6 @@ class Options:
     stable: float
     skips_absent: bool
     start_over: bool
+    is_dry_run: bool
     instruct: Callable[[str], None]
     confirm: Callable[[str], None]

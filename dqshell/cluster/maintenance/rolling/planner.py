@@ -15,7 +15,7 @@ from ...planning.approval import Approval, Scope
 from ...planning.differences import Change
 from ...planning.plan import Members, Plan
 from ...readiness.application import wait_until_online
-from ...status.findings import CHECK_THE_NETWORK
+from ...status.findings import IF_CUT_OFF
 from ...status.quorum import Member
 from ..drain import perhaps_shutting_down
 from ..undrain import Undrain, has_lent_vote
@@ -37,7 +37,15 @@ def await_members(admin: Administrator, absent: Collection[str] = ()) -> list[Me
     deadline = Deadline(_FIRST_DATA_WAIT_SECONDS)
     while any(one.replaced and one.address in addresses for one in members) and deadline.pause(0.1):
         _, members = admin.members()
-    return members
+    return await_restarted(admin, absent)
+
+
+def await_restarted(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
+    """The members, once the restarted voters follow the leader, or their time is up."""
+    for address, seconds in admin.policy.restarted.items():
+        if address not in absent:
+            admin.wait_while_cut_off([address], seconds)
+    return admin.known_members()
 
 
 class Planner:
@@ -138,7 +146,7 @@ class Planner:
         if node.is_managed and not has_lent_vote(node, self._admin.view.members()):
             self._wait_for_application()
             self._admin.survey()
-        for member in self._admin.view.members():
+        for member in await_restarted(self._admin, self.absent):
             if not member.online and member.address not in self.absent:
                 raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
 
@@ -203,7 +211,7 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             advice = "Remove it, and add the new node."
         elif member.cut_off:
             problem = member.absence
-            advice = CHECK_THE_NETWORK
+            advice = IF_CUT_OFF
         elif not member.online:
             problem = member.absence
             advice = member.how_to_get_back

@@ -22,7 +22,7 @@ from ..drain import drain
 from ..undrain import Undrain, has_lent_vote, wait_until_back
 from .command import may_have_worked
 from .options import Options
-from .planner import Planner
+from .planner import Planner, await_restarted
 from .report import AFTER_SIGHTING, NodeReport, NodeState, first_reports, stopped_by
 from .restart import Restart
 from .resume import resume
@@ -53,6 +53,9 @@ class RollingRestart:
         self._roles_before: dict[int, int] = {}
         self.options = options
         self._state = resume(members, named, options, admin.listener)
+        admin.policy.restarted = dict.fromkeys(self._state.restarted, options.wait)
+        if not options.is_dry_run and not options.skips_absent:
+            members = await_restarted(admin)
         self.planner = Planner(admin, members, self._state, options.checks, options.skips_absent)
         self.schedule = self.planner.foresee()
         self.reports = first_reports(self._state, members, self.planner.absent, admin.view.names())
@@ -167,6 +170,7 @@ class RollingRestart:
         self._announce(report, "has restarted; waiting until it can be relied on")
         self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
         self._state.former_leaders.discard(report.node.address)
+        self._admin.policy.restarted[report.node.address] = self.options.wait
         roles_first = has_lent_vote(report.node, self._admin.view.members())
         with self._patiently():
             wait_until_reliable(self._admin, restart, report, self.options, with_application=not roles_first)
@@ -177,7 +181,7 @@ class RollingRestart:
         self._roles_before = {}
         if back.plan.next_leaders:
             self._state.leader = back.plan.next_leaders[-1]
-        self._announce(report, "is back in service")
+        self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
 
     def _count(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done."""
@@ -214,13 +218,15 @@ class RollingRestart:
     def _may_replan(self, plan: Plan, error: Error) -> bool:
         """Whether to plan again, because the members have changed. Applications move roles at any time.
 
-        A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes. Nor is one
-        after which a node has fallen silent.
+        A transfer or a quorum check that has failed is not planned again, because each attempt stops the writes. Nor is
+        one after which a node has fallen silent. But a restarted voter that has lost the leader may be catching up.
         """
-        changes = {one.change for one in self._admin.approval_of(plan).lapsed_by}
+        lapsed_by = self._admin.approval_of(plan).lapsed_by
+        restarted = self._admin.policy.restarted
+        changes = {one.change for one in lapsed_by if one.change is not Change.CUT_OFF or one.address not in restarted}
         final = {Change.DRAINED, *REACHABILITY_CHANGES} if plan.next_leaders else {Change.DRAINED}
         if (
-            not changes
+            not lapsed_by
             or changes & final
             or error.exit_code is ExitCode.UNKNOWN
             or self._replans >= _MAX_REPLANS_PER_NODE
