@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from errno import ECONNREFUSED, EHOSTUNREACH
 from typing import TYPE_CHECKING
 
 import pytest
@@ -14,6 +15,8 @@ from dqshell.cluster.status.findings import Findings
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.quorum import Member, Standing
 from dqshell.driver import VOTER
+from dqshell.driver.transport.dial import NotAccepted, NotConnected
+from dqshell.driver.transport.via import Via
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks
@@ -65,6 +68,26 @@ def test_the_proof_comes_before_the_vote_goes_and_leaves_out_drained_voters() ->
         "move the leadership to n5.invalid:1, then to n4.invalid:1, then to n3.invalid:1",
         "remove n1.invalid:1 from the cluster",
     ]
+
+
+@pytest.mark.parametrize(
+    ("cause", "tunnels", "is_checked"),
+    [
+        (NotConnected(ECONNREFUSED, ""), {}, False),
+        (NotConnected(ECONNREFUSED, ""), {"n1.invalid:1": "jump.invalid:1"}, True),
+        (NotConnected(EHOSTUNREACH, ""), {}, True),
+        (NotAccepted(), {}, True),
+        (TimeoutError(), {}, True),
+    ],
+)
+def test_only_a_voter_that_is_known_to_be_stopped_is_removed_without_a_check(cause, tunnels, is_checked):
+    cluster = voters(3)
+    cluster.kill(3)
+    cluster.nodes[2].error.__cause__ = cause
+    view = cluster.view
+    view.via = Via(tunnels)
+    members = view.members()
+    assert is_needed(remove(members, members[2]), members[2]) == is_checked
 
 
 def test_voters_fit_only_if_each_has_heard_each() -> None:
@@ -129,3 +152,6 @@ def test_a_sound_cluster_passes_both_proofs(
     assert first_fields == {"node": node, "proven": True, "voters": 3, "online": 3, "quorum": 2, "tolerates": 1}
     drained = within(*servers, "health", "--prove", "--yes")
     assert (drained.code, drained.stdout) == (0, Facts(f"not checked: whether {node} can commit")), drained
+    cluster.kill(cluster.addresses.index(node) + 1)
+    [result] = json.loads(within(*servers, "remove", "--yes", node, "-f", "json").stdout)
+    assert result["steps"] == [f"remove {node} from the cluster"], "a stopped voter needs no check"

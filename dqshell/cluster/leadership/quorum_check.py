@@ -17,7 +17,9 @@ The check must not cost a voter. A leader that stays in service keeps the leader
 (see old_leader.py). Then the check neither passes nor fails.
 
 A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
-others who made the old majority make the new one. And they have to commit the change without that node.
+others who made the old majority make the new one. And they have to commit the change without that node. Nor does a
+stopped node need one to give up its vote: the cluster works without it already. But one that we cannot reach may
+still be voting.
 """
 
 from __future__ import annotations
@@ -97,7 +99,7 @@ def is_needed(plan: Plan, node: Member) -> bool:
     voters = [one for one in plan.states[at] if one.role == VOTER]
     # A drained voter may help to commit the change, and go down afterwards.
     counts_on_drained = any(one.drained for one in voters if one.id != node.id)
-    return keeps_vote or len(voters) % 2 == 1 or counts_on_drained
+    return keeps_vote or (len(voters) % 2 == 1 and not node.is_stopped) or counts_on_drained
 
 
 def with_check(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from errno import ECONNREFUSED
 from typing import TYPE_CHECKING
 
 from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
@@ -112,6 +113,11 @@ class Node:
     @property
     def is_online(self) -> bool:
         return self.error is None
+
+    @property
+    def refuses_connections(self) -> bool:
+        cause = None if self.error is None else self.error.__cause__
+        return isinstance(cause, OSError) and cause.errno == ECONNREFUSED
 
     @property
     def awaits_data(self) -> bool:
@@ -290,6 +296,8 @@ class View:
                 replaced=node.is_replaced,
                 cut_off=node in cut_off,
                 silent=node.address in absent.silent,
+                # Where any member needs a tunnel, another machine may have this address in our network.
+                is_stopped=node.refuses_connections and not self.via.routes,
                 unusable=node.address in absent.unusable,
                 needs_restart=bool(node.restart_reason),
             )

@@ -32,6 +32,7 @@ class Member:
     replaced       it is not online, and another node runs at its address
     cut_off        it is not online, although it answers: a voter that names no leader, or another one
     silent         it does not answer, but may be running: busy or frozen
+    is_stopped     its own machine refuses connections to its port
     unusable       it answers, but cannot be asked: it rejects our certificate, for example
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
@@ -55,6 +56,7 @@ class Member:
     replaced: bool = False
     cut_off: bool = False
     silent: bool = False
+    is_stopped: bool = False
     unusable: bool = False
     needs_restart: bool = False
     avoided: str = ""
