@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ..cluster.leadership.quorum_check import check_all, in_turn
 from ..cluster.leadership.transfer import consequence
+from ..cluster.leadership.transfer_guards import report_choice_of_database
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
@@ -137,6 +138,7 @@ def _prove(context: Context, view: View) -> Findings:
     approval = Approval(Plan(members, steps), was_asked=console.will_ask)
     with reusing_connections(target) as reusing:
         if next_leaders:
+            report_choice_of_database(view, reusing.network, policy, console)
             what_then = consequence(view.leader.address, target.network)
             question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
             view = confirm_plan(question, approval, view, console, reusing, policy)

@@ -18,7 +18,7 @@ from ...driver.quirks.releases import (
 )
 from ...driver.quirks.write_lock import take_write_lock, when_unlocked
 from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
-from ..planning.known_databases import known_databases
+from ..planning.known_databases import all_known_databases, known_databases
 from ..planning.policy import Policy
 from ..status.kept_connections import borrow
 from ..status.node import View
@@ -57,6 +57,16 @@ def database_to_lock(view: View, network: Network, policy: Policy) -> str:
     if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
         return ""
     return next(iter(known_databases(view, network, policy)), "")
+
+
+def report_choice_of_database(view: View, network: Network, policy: Policy, listener: Listener) -> None:
+    """Say whose writers a transfer will wait for, if several databases are known. On 1.18.2, it waits for all."""
+    assert view.leader is not None
+    chosen = database_to_lock(view, network, policy)
+    if not chosen:
+        return
+    if len(all_known_databases(view, network, policy)) > 1 and not must_not_lead_again(view.leader.address, network):
+        listener.notice(f"only a write in {chosen!r} gets time to finish; DQSHELL_DATABASE chooses another database")
 
 
 @contextmanager

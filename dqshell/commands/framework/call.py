@@ -397,6 +397,9 @@ class AtPrompt(Call):
         policy.awaits_writes = not self._session.transaction.is_open  # our own cannot end while the command waits
         if self.database and self._session.members and self._session.creation.is_settled:
             policy.existing = [self.database]  # the session has opened it, even if it is cut off now
+            configured = self.chosen.text("database")
+            if configured != self.database and configured in self.known_databases().surely_there(self._session.members):
+                policy.existing.insert(0, configured)  # its writers still matter most after .use
         return policy
 
     def leadership_moved(self) -> None:

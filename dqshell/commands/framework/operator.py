@@ -13,7 +13,7 @@ import click
 from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequence
-from ...cluster.leadership.transfer_guards import must_not_lead_again
+from ...cluster.leadership.transfer_guards import must_not_lead_again, report_choice_of_database
 from ...cluster.membership.administrator import Administrator, still_present
 from ...cluster.planning.approval import Approval, Scope
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
@@ -112,6 +112,8 @@ class Operator(Administrator):
         for danger in plan.dangers:
             self.console.caveat(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
+        if plan.next_leaders and not self.dry_run:
+            report_choice_of_database(self.view, self.target.network, self.policy, self.console)
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         if member.replaced:

@@ -211,3 +211,24 @@ def test_a_leader_that_falls_silent_when_it_hands_over_is_reported(scene, words,
     done = scene.run(*words)
     assert (done.code, done.stderr) == (code, Facts(f"{N1} has not answered", "busy", "kill -9"))
     assert "could not take" not in done.stderr
+
+
+@pytest.mark.parametrize("words", [["transfer"], ["drain", N1], ["health", "--prove"]])
+@pytest.mark.parametrize(
+    ("known", "configured", "named"),
+    [(["db"], "", []), (["db", "other"], "", ["other"]), (["db", "other"], "db", ["db"])],
+)
+def test_a_transfer_says_once_which_of_several_databases_it_waits_for(scene, words, known, configured, named):
+    scene.know(*known)
+    scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    done = scene.program(*words, "--yes", DQSHELL_DATABASE=configured)
+    assert [line for line in done.stderr.splitlines() if "time to finish" in line] == [
+        Facts(repr(one)) for one in named
+    ]
+
+
+def test_the_prompt_prefers_the_configured_database_to_one_that_was_opened_later(scene):
+    scene.know("db", "other")
+    scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    done = scene.program("-e", ".use other", "-e", "SELECT 1", "-e", ".transfer --yes", DQSHELL_DATABASE="db")
+    assert done.stderr == Facts("only a write in 'db'"), done
