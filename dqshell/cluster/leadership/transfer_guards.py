@@ -73,8 +73,9 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
 def between_writes(leader: str, database: str, network: Network, listener: Listener) -> Iterator[bool]:
     """Enter when no write transaction runs in `database`, or after some seconds. Without a database, enter at once.
 
-    We take the write lock ourselves, and keep it during the transfer. So no transaction is rolled back halfway, and no
-    commit is left in doubt. Never fails: the transfer can do without the lock.
+    We take the write lock ourselves, and keep it during the transfer. So no write in that database is cut off halfway.
+    But a server with a busy timeout queues writes behind our lock, and the transfer interrupts them, so their clients
+    cannot know the outcome. Never fails: the transfer can do without the lock.
 
     Yields whether one transaction has blocked the database all the time. Not for dqlite 1.18.2 (see old_leader.py).
     """
