@@ -3,11 +3,13 @@
     network = Network(5.0, dialer("lxd", Tls(cert="server.crt", key="server.key", pin="cluster.crt")))
 
 `dial` makes plain sockets, `tls` adds TLS, and `upgrade` adds HTTPS to that. Each of them returns a `stream`.
+`renewal` reads the certificates again when they have been replaced.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 
 from ...config.schema import TRANSPORTS
 from ...errors import ConfigurationError
@@ -37,6 +39,7 @@ def dialer(
         raise ConfigurationError(f"no transport {transport!r}", advice=f"There are: {', '.join(TRANSPORTS)}.")
     if transport == "tcp":
         return dial if via is None else via.marking(via.dial)
+    from .renewal import Renewing
     from .tls import Client
 
     upgrade = None
@@ -44,11 +47,14 @@ def dialer(
         from ...applications import UPGRADES
 
         upgrade = UPGRADES[transport]
-    secured: Dial = Client(tls, passphrase, newest_only=upgrade is not None and upgrade.tls_1_3, via=via).dial
-    if via is not None:
-        secured = via.marking(secured)
-    if upgrade is None:
-        return secured
-    from .upgrade import Upgrade
 
-    return Upgrade(secured, upgrade.paths, http_hosts or {}, upgrade.checks_host).dial
+    def dial_with(client: Client) -> Dial:
+        secured = client.dial if via is None else via.marking(client.dial)
+        if upgrade is None:
+            return secured
+        from .upgrade import Upgrade
+
+        return Upgrade(secured, upgrade.paths, http_hosts or {}, upgrade.checks_host).dial
+
+    new_client = partial(Client, newest_only=upgrade is not None and upgrade.tls_1_3, via=via)
+    return Renewing(tls, passphrase, new_client, dial_with).dial

@@ -83,6 +83,7 @@ class TlsStream(Stream):
         except OSError as error:
             if not self._has_received and _alert(error) in _REFUSALS:
                 client = self._client
+                client.was_rejected = True
                 raise client.refusal(_alert(error), self._address, self.peer) from client.cause_of(error)
             raise _as_os_error(error) from error
         self._has_received = self._has_received or received > 0
@@ -138,6 +139,8 @@ class Client:
         if tls.key and not tls.cert:
             raise ConfigurationError("a key without a certificate", advice="Name the certificate, too: --cert.")
         self._via = via
+        self.was_rejected = False  # by a node, after the handshake
+        self.passphrase = ""  # that has opened the key
         self._own_source = where_from(tls.cert or "")
         self.own = certificate.read(tls.cert)[0] if tls.cert else None  # the certificate that we show
         self._context = context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -188,7 +191,8 @@ class Client:
             asked = True
             if passphrase is None:
                 raise ConfigurationError(f"the key in {where} is encrypted, and nobody can enter its passphrase")
-            return passphrase(where)
+            self.passphrase = passphrase(where)
+            return self.passphrase
 
         text_of(key)  # raises an error that names the file if it cannot be read
         try:

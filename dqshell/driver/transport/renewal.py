@@ -1,0 +1,77 @@
+"""Read the certificates again after a failure of TLS, so that a program outlasts their renewal.
+
+New files alone are no reason: nodes go on with the old certificates until they are restarted.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+
+from ...errors import ConfigurationError, NodeUnreachable
+from ...system.log import Logger
+from .certificate import text_of
+from .dial import Answered, Dial, Tls
+from .stream import Stream
+from .tls import Client
+
+_log = Logger(__name__)
+
+_Passphrase = Callable[[str], str] | None
+
+
+class Renewing:
+    """Dials with a client, and makes a new one if that fails and its files have changed. Threads may share it.
+
+    Raises ConfigurationError if the files are unusable at first.
+    """
+
+    def __init__(
+        self,
+        tls: Tls,
+        passphrase: _Passphrase,
+        new_client: Callable[[Tls, _Passphrase], Client],
+        dial_with: Callable[[Client], Dial],
+    ) -> None:
+        given = {name: getattr(tls, name) for name in ("cert", "key", "ca", "pin")}
+        # The program may change its directory.
+        self._files = {name: os.path.abspath(path) for name, path in given.items() if path and os.path.isfile(path)}
+        self._tls = replace(tls, **self._files)
+        self._new_client = new_client
+        self._dial_with = dial_with
+        self._version = None
+        with suppress(ConfigurationError):  # the client explains it better
+            self._version = self._version_of_files()
+        self._client = new_client(tls, passphrase)
+        self._dial = dial_with(self._client)
+
+    def dial(self, address: str, deadline: float) -> Stream:
+        if self._client.was_rejected:
+            self._renew()
+        used = self._dial
+        try:
+            return used(address, deadline)
+        except NodeUnreachable as error:
+            if isinstance(error.__cause__, Answered):
+                self._renew()
+            if self._dial is used:
+                raise
+        return self._dial(address, deadline)
+
+    def _version_of_files(self) -> int:
+        return hash(tuple(map(text_of, self._files.values())))
+
+    def _renew(self) -> None:
+        self._client.was_rejected = False
+        try:
+            if (version := self._version_of_files()) == self._version:
+                return
+            # Nobody is asked for a passphrase, because this may run in the background.
+            self._client = self._new_client(self._tls, lambda _: self._client.passphrase)
+        except (ConfigurationError, OSError):  # for example, the key is not replaced yet
+            _log.info("the files of the certificates have changed, but cannot be used")
+            return
+        self._dial, self._version = self._dial_with(self._client), version
+        _log.info("read the certificates again")
