@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import shutil
@@ -17,6 +18,7 @@ import pytest
 
 from dqshell.archive.store import Store
 from dqshell.data_directory.configuration import Configuration, StoredMember
+from dqshell.errors import Cancelled
 from dqshell.recovery.packed import PackedFolder
 from tests.archive.recorded_node import RecordedNode, rows_at
 from tests.cli.program import within
@@ -364,6 +366,23 @@ def test_an_archive_does_not_lie_in_what_it_protects(node: RecordedNode) -> None
     node.save()
     assert copy(node, node.path / "inside").code == 2
     assert not (node.path / "inside").exists()
+
+
+def test_every_does_not_hoard_its_earlier_runs(node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    kept: list[int] = []
+
+    def between_runs(_seconds: float) -> None:
+        kept.append(sum(type(one) is Store for one in gc.get_objects()))
+        if len(kept) == 4:
+            raise Cancelled("interrupted")
+        node.fill(1)
+        node.save()
+
+    node.fill(5)
+    node.save()
+    monkeypatch.setattr("dqshell.system.clock.sleep", between_runs)
+    copy(node, to, "--every", "5")
+    assert kept == [kept[0]] * 4
 
 
 def test_every_goes_on_after_errors(node: RecordedNode, to: Path) -> None:

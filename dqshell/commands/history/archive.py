@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import re
@@ -133,6 +134,7 @@ def _archive_regularly(
         try:
             state = _directory_state(directory, call.application)
             if state is None or state != seen:
+                gc.collect()  # the last run has left large buffers, in too few objects to start the collector
                 _describe(console, to, form, _archive(call, directory, to, age, every))
                 seen = state
             else:  # nothing is new, but monitoring must see that the archive is up to date
