@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import sys
+import threading
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
 from select import POLLIN
@@ -13,12 +15,17 @@ from typing import Any
 from ..errors import OperationalError
 from . import clock
 
+_QUESTION = "dqshell question"  # the name of a thread that asks a node
+_LAST_ANSWERS_SECONDS = 0.05
 
-def start_thread(function: Callable[..., object], arguments: tuple[Any, ...], daemon: bool = True) -> None:
+
+def start_thread(
+    function: Callable[..., object], arguments: tuple[Any, ...], daemon: bool = True, name: str | None = None
+) -> None:
     """Run the function in a new thread. Raises OperationalError if the system has no threads left."""
     earlier = sys.exc_info()[1]
     try:
-        Thread(target=function, args=arguments, daemon=daemon).start()
+        Thread(target=function, args=arguments, daemon=daemon, name=name).start()
     except (RuntimeError, KeyError) as error:
         # If a signal handler raises in there, threading's cleanup can fail, and hide that exception behind its own.
         if error.__context__ is not None and error.__context__ is not earlier:
@@ -28,6 +35,23 @@ def start_thread(function: Callable[..., object], arguments: tuple[Any, ...], da
         raise OperationalError(
             "the system allows no more threads", advice="Raise the limit of processes (ulimit -u), or end some."
         ) from None
+
+
+def start_question(function: Callable[..., object], arguments: tuple[Any, ...]) -> None:
+    """Like `start_thread`, for a question to a node whose answer may turn out to be needless."""
+    start_thread(function, arguments, name=_QUESTION)
+
+
+@atexit.register
+def finish_questions() -> None:
+    """Give the open questions a moment before the process ends.
+
+    The kernel resets a connection whose answer nobody reads, and go-dqlite logs that as an error.
+    """
+    end = clock.monotonic() + _LAST_ANSWERS_SECONDS
+    for thread in threading.enumerate():
+        if thread.name == _QUESTION and thread.is_alive():
+            thread.join(end - clock.monotonic())
 
 
 class _Bell:
@@ -63,7 +87,7 @@ class Inbox:
 
     def ask(self, question: Callable[..., object], *arguments: object) -> None:
         """Run the function in a thread of its own, and put its result, which is not None. Raises OperationalError."""
-        start_thread(lambda: self.put(question(*arguments)), ())
+        start_question(lambda: self.put(question(*arguments)), ())
 
     def take(self, seconds: float = 0.0) -> Any:
         """The next item; None if none comes within `seconds`. Raises Cancelled."""

@@ -18,7 +18,7 @@ from ...driver.transport.dial import is_same_endpoint
 from ...errors import Error, InterfaceError, NodeUnreachable
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.threads import Inbox, start_thread
+from ...system.threads import Inbox, start_question
 from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
 from .kept_connections import borrow
@@ -46,7 +46,7 @@ class Question:
         self.node = Node(address)
         self.begun = clock.monotonic()
         self.seconds: float | None = None
-        start_thread(self._ask, (network, timeout, done))
+        start_question(self._ask, (network, timeout, done))
 
     def _ask(self, network: Network, timeout: float | None, done: Inbox) -> None:
         node = self.node

@@ -405,7 +405,7 @@ class Connection(Exchange, ABC):
     def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
         """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
         probing. Of files, it returns none."""
-        self._send(messages.encode(request, schema), None)
+        self._send(messages.encode(request, schema), None, only_asks=self._only_asks(request))
         frame = self._only_frame(None)
         if isinstance(frame, FilesStart):
             self._discard_files(frame)
@@ -425,7 +425,8 @@ class Connection(Exchange, ABC):
         if [*self._ahead][: len(encoded)] == encoded:
             return  # they were foreseen before
         has_queries = any(isinstance(request, messages.QuerySql) for request, _ in requests)
-        self._send(b"".join(encoded), None, has_queries)
+        only_asks = all(self._only_asks(request) for request, _ in requests)
+        self._send(b"".join(encoded), None, has_queries, only_asks)
         self._awaiting = False
         self._ahead.extend(encoded)
 
@@ -440,6 +441,12 @@ class Connection(Exchange, ABC):
         finally:
             self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query = paused
 
+    def _only_asks(self, request: messages.Request) -> bool:
+        """Whether this request certainly changes nothing. A query may write, but not without a database."""
+        if isinstance(request, messages.QuerySql):
+            return self._database is None
+        return isinstance(request, (messages.Leader, messages.Cluster, messages.Describe, messages.Dump))
+
     def _expect(
         self,
         expected: type[messages.AnyResponse],
@@ -449,7 +456,7 @@ class Connection(Exchange, ABC):
         statement: str | None = None,
         reply_timeout: Patience | None = None,
     ) -> messages.AnyResponse:
-        self._send(messages.encode(request), reply_timeout)
+        self._send(messages.encode(request), reply_timeout, only_asks=self._only_asks(request))
         return self._check(expected, self._only_frame(reply_timeout), kind, statement)
 
     def _question(self, expected: type[messages.AnyResponse], request: messages.Request) -> messages.AnyResponse:

@@ -133,6 +133,7 @@ class Exchange:
         self._spool: Spool | None = None  # frames that `read_on` has stored
         self._tail: bytes | None = None  # the last bytes that `discard` has read; None before it begins
         self._heard = False  # whether the node has ever answered
+        self._discards = True  # see `discard_at_end`
         self._closed = False
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
         self._ahead: deque[bytes | str] = deque()
@@ -180,6 +181,7 @@ class Exchange:
 
     def close_socket(self) -> None:
         self._stream.close()
+        self._buffer = memoryview(bytearray(1))  # an error may refer to this object until the garbage collector runs
 
     def leave_to_parent(self) -> None:
         """Close the connection in a forked child, without reading or sending anything."""
@@ -218,10 +220,13 @@ class Exchange:
         return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
 
     def discard_at_end(self, on: bool) -> None:
-        """Choose whether the end of the connection, or of the process, discards requests that were not delivered.
+        """Choose whether the end of the connection, or of the process, discards later changes if they are undelivered.
 
         That is the default. Without it, the node is more likely to learn of the end, and to release its locks.
         """
+        self._discards = on
+
+    def _reset_at_end(self, on: bool) -> None:
         if self._stream.tcp is not None:
             self._stream.tcp.discard_at_end(on)
 
@@ -232,8 +237,13 @@ class Exchange:
         self.close()
         return error.amended(node=self.address)
 
-    def _send(self, request: bytes, reply_timeout: Patience | None, has_queries: bool = False) -> None:
-        """Send a request, unless that was done in advance. Raises NotSent, ConnectionLost, and as `reply_timeout`."""
+    def _send(
+        self, request: bytes, reply_timeout: Patience | None, has_queries: bool = False, only_asks: bool = False
+    ) -> None:
+        """Send a request, unless that was done in advance. Raises NotSent, ConnectionLost, and as `reply_timeout`.
+
+        `only_asks`: it cannot change anything, so it may arrive late.
+        """
         if self._closed:
             raise NotSent("the connection is closed", node=self.address)
         if self._awaiting:
@@ -242,10 +252,11 @@ class Exchange:
             self._ahead.popleft()
             self._awaiting = True
             return
-        self._skip_ahead()
+        self.skip_ahead()
         if not self._reader.at_boundary:
             raise self._broken(NotSent("the node has sent more than it was asked for"))
         data = memoryview(self._greeting + request if self._greeting else request)
+        self._reset_at_end(self._discards and not only_asks)
         self._awaiting = True
         self._has_queries = has_queries
         self.is_streaming = False
@@ -301,6 +312,8 @@ class Exchange:
                     # This process was stopped (Ctrl-Z, a frozen machine), and the answer arrived in the meantime.
                     was_late, silent = True, self.timeout - 0.01
                 self._receive(reply_timeout, silent)
+            if not self._ahead:  # this answers the last request, so all have arrived
+                self._reset_at_end(False)
         except RemoteProtocolError as error:
             raise self._broken(error) from None
         except BaseException as error:
@@ -485,7 +498,7 @@ class Exchange:
             raise self._lost(None)
         return self._buffer[:received]
 
-    def _skip_ahead(self) -> None:
+    def skip_ahead(self) -> None:
         """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails."""
         while self._ahead:
             self._skipped = self._ahead.popleft()

@@ -11,7 +11,7 @@ from contextlib import suppress
 from threading import Lock
 
 from ...errors import DatabaseError, Error
-from ...system.threads import start_thread
+from ...system.threads import start_question
 from ...wire.messages import ServerInfo
 from ..node.connection import Connection
 from .network import Network
@@ -28,7 +28,7 @@ class Witness:
         self._connection: Connection | None = None
         self._is_closed = False
         with suppress(Error):  # no thread is left
-            start_thread(self._connect, (members, network))
+            start_question(self._connect, (members, network))
 
     def _connect(self, members: Sequence[ServerInfo], network: Network) -> None:
         try:

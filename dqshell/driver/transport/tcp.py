@@ -51,9 +51,10 @@ class Counters(NamedTuple):
 class Tcp:
     """The kernel's side of one connection.
 
-    By default, the end of the socket discards what the peer has not got. This is arranged in advance, so it holds even
-    if the process is killed. Otherwise, the kernel would deliver a request minutes after we have reported its outcome
-    as unknown, when the user has already looked and repeated it.
+    While a change is on its way, the end of the socket discards what the peer has not got. This is arranged before it
+    is sent, so it holds even if the process is killed. Otherwise, the kernel would deliver it minutes after we have
+    reported its outcome as unknown, when the user has already looked and repeated it. At other times the end is
+    orderly, because go-dqlite logs each reset as an error.
     """
 
     def __init__(self, sock: socket.socket) -> None:
@@ -66,7 +67,6 @@ class Tcp:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self._keep_alive(*_IDLE_KEEPALIVE)
-        self.discard_at_end(True)
 
     def _keep_alive(self, idle: int, interval: int, count: int) -> None:
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, idle)

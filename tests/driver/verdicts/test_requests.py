@@ -68,9 +68,10 @@ def test_no_commit_arrives_after_its_process_was_killed(sim, script, sql, may_ar
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as ours:
         node, _ = server.accept()
         sim.streams[0].tcp = Tcp(ours)
-        for one in *script, sql:
+        for one in script:
             session.run(one)
-        sim.streams[0].tcp = None
+        sim.fail(sql, held_up().but(then=lambda: setattr(sim.streams[0], "tcp", None)))  # killed before the answer
+        session.run(sql)
         ours.setblocking(False)
         missing = ours.send(bytes(1 << 23))
     with node, suppress(ConnectionResetError):
