@@ -3,6 +3,9 @@
 A node that was cut off may claim for some seconds that it leads, and a node may name a leader that is dead. So the
 search ends only with a connection to a node that says that it leads itself, and that belongs to the cluster which is
 meant (see known_cluster.py).
+
+Many clients may wait at once, and a handshake of TLS costs a node far more than a question. So a search keeps its
+connections, and asks often only where an election can be won: at the voters that answer.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from math import inf
 from ...errors import Error, NoLeader, Refused
 from ...system import clock
 from ...system.log import Logger
-from ...system.threads import Inbox, start_thread
+from ...system.threads import Inbox, start_question
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
 from ..node.connection import Connection
 from ..node.limits import patience
@@ -27,7 +30,8 @@ ReportSearch = Callable[[float, Sequence[Verdict]], object]
 
 _HEAD_START_SECONDS = 0.005  # the first node often leads, and connecting to all of them doubles the cost
 _FIRST_PAUSE_SECONDS = 0.02
-_MAX_PAUSE_SECONDS = 0.05  # failover should take hardly longer than the election
+_MAX_VOTER_PAUSE_SECONDS = 0.05  # failover should take hardly longer than the election
+_MAX_PAUSE_SECONDS = 1.0  # for the other nodes. If one of them comes to lead, the voters name it
 
 
 class _Candidate:
@@ -39,12 +43,15 @@ class _Candidate:
         self.due = 0.0  # when to ask it next, by the monotonic clock
         self.pause = _FIRST_PAUSE_SECONDS  # seconds between its next answer and the attempt after that
         self.verdict: Verdict | None = None
+        self.named = ""  # the leader in its last answer
+        self.connection: Connection | None = None  # kept between two questions; the thread that asks takes it
 
-    def postpone(self) -> None:
+    def postpone(self, limit: float) -> None:
         """Wait longer before the next attempt, up to a limit and with jitter, so that clients do not ask in step."""
-        jitter = clock.monotonic() * 1e6 % 0.5  # from the clock, because importing `random` would delay every start
+        jitter = clock.monotonic() * 1e6 % 0.25  # from the clock, because importing `random` would delay every start
+        self.pause = min(self.pause, limit)
         self.due = clock.monotonic() + self.pause * (1.0 - jitter)
-        self.pause = min(self.pause * 2, _MAX_PAUSE_SECONDS)
+        self.pause *= 1.5
 
 
 class Search:
@@ -74,7 +81,7 @@ class Search:
         self.members = cluster.members
         self.census = Census(cluster)
         self._progress = progress
-        self._questions = ((Leader(), 0), (Cluster(), 0), *questions)
+        self._questions = questions
         self._answers = Inbox()
         self.begun = clock.monotonic()
         self.named = Inbox()  # each node that has answered, with the leader that it named; also after the search
@@ -130,6 +137,9 @@ class Search:
             raise
         finally:
             self._is_over = True
+            for candidate in self._candidates.values():
+                if candidate.connection is not None:
+                    candidate.connection.close()
             self._close_unwanted()
 
     def _ask_all_due(self, now: float) -> None:
@@ -138,7 +148,8 @@ class Search:
                 if candidate.verdict is None:
                     _log.debug("asking %s who leads", candidate.address)
                 candidate.asking = True
-                start_thread(self._ask, (candidate.address,))
+                kept, candidate.connection = candidate.connection, None
+                start_question(self._ask, (candidate.address, kept))
 
     def _next_wakeup(self, now: float, deadline: float) -> float:
         due = [candidate.due for candidate in self._candidates.values() if not candidate.asking]
@@ -150,11 +161,11 @@ class Search:
         while answer is not None:
             verdict, connection, members = answer
             self._record_answer(verdict, members)
-            if connection is not None:
-                if verdict.address not in self.census.strangers:
-                    self.members = members
-                    return connection
-                connection.close()
+            candidate = self._candidates[verdict.address]
+            if connection is not None and candidate.named == candidate.address:
+                self.members = members
+                return connection
+            candidate.connection = connection
             answer = self._answers.take()
         return None
 
@@ -169,28 +180,29 @@ class Search:
         if verdict.answered and verdict.address in self.census.strangers:
             verdict.mark_as_stranger(members)
             named = ""
-        # During an election, each node is asked 20 times a second.
+        # During an election, each voter is asked 20 times a second.
         if candidate.verdict is None or candidate.verdict.for_log != verdict.for_log:
             _log.debug("%s %s (%.0f ms)", verdict.address, verdict.for_log, verdict.milliseconds)
         candidate.verdict = verdict
-        if named != verdict.address:
-            candidate.postpone()
+        is_news, candidate.named = named != candidate.named, named
+        candidate.postpone(_MAX_VOTER_PAUSE_SECONDS if self._may_be_elected(verdict.address) else _MAX_PAUSE_SECONDS)
         listed = [member.address for members in self.census.own.values() for member in members]
         for address in [named, *listed]:
             if address and address not in self._candidates:
                 self._candidates[address] = _Candidate(address)
-        if named:
-            self._hurry(self._candidates[named], is_named_by_other=named != verdict.address)
-        else:  # the head start has not paid, so all others are asked now
+        if not named:  # the head start has not paid, so all others are asked now
             for other in self._candidates.values():
-                self._hurry(other, is_named_by_other=False)
+                if other.verdict is None:
+                    other.due = 0.0
+        elif is_news:  # followers go on naming a dead leader for seconds
+            leader = self._candidates[named]
+            leader.due, leader.pause = 0.0, _FIRST_PAUSE_SECONDS
 
-    def _hurry(self, candidate: _Candidate, is_named_by_other: bool) -> None:
-        """Ask a node at once if it has never answered, and soon if another one says that it leads."""
-        if candidate.verdict is None:
-            candidate.due = 0.0
-        elif is_named_by_other and not candidate.asking:
-            candidate.due = min(candidate.due, clock.monotonic() + _FIRST_PAUSE_SECONDS)
+    def _may_be_elected(self, address: str) -> bool:
+        """Whether this node has just answered, and is a voter by its own list, which decides if it stands."""
+        if address not in self.census.answering:
+            return False
+        return any(member.address == address and member.role == VOTER for member in self.census.own[address])
 
     def _move_if_replaced(self) -> None:
         """Go on with the cluster that has taken the place of ours, if there is one. Raises Refused if we must not."""
@@ -215,33 +227,37 @@ class Search:
         answering = [verdict for verdict in verdicts if verdict.answered and verdict.address not in others]
         return len(verdicts) == len(self._candidates) and not answering
 
-    def _ask(self, address: str) -> None:
+    def _ask(self, address: str, connection: Connection | None) -> None:
         """Ask one node. Runs in its own thread, so a node that hangs delays nothing else."""
         begun = clock.monotonic()
-        connection = server = None
+        server = None
         error: Error | None = None
         members: list[ServerInfo] = []
         try:
-            connection = self._network.connect(address)
-            connection.foresee(*self._questions)
-            server = connection.leader()
+            if connection is not None and not connection.is_valid():
+                connection.close()
+            if connection is None or connection.closed:
+                connection = self._network.connect(address)
+                connection.foresee((Leader(), 0), (Cluster(), 0), *self._questions)
+            else:
+                connection.foresee((Leader(), 0), (Cluster(), 0))
+            server = connection.server = connection.leader()
             self.named.put((address, server))
             members = connection.cluster()
+            if server.address != address:
+                connection.skip_ahead()  # closing it with unread answers would reset it
         except Error as caught:
             error = caught
-        verdict = Verdict(address, (clock.monotonic() - begun) * 1000, server, error)
-        leads = error is None and server is not None and server.address == address
-        if connection is not None:
-            connection.server = server
-            if not leads:
+            if connection is not None:
                 connection.close()
                 connection = None
+        verdict = Verdict(address, (clock.monotonic() - begun) * 1000, server, error)
         self._answers.put((verdict, connection, members))
         if self._is_over:  # nobody takes this answer any more
             self._close_unwanted()
 
     def _close_unwanted(self) -> None:
-        """Close connections to other nodes that also said that they lead. The last thread does this."""
+        """Close the connections of answers that came too late. The last thread does this."""
         while (answer := self._answers.take()) is not None:
             _, connection, _ = answer
             if connection is not None:
