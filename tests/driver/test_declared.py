@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from dqshell.driver import Connection, Search, Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
-from dqshell.errors import DatabaseError, IntegrityError
+from dqshell.errors import Busy, DatabaseError, IntegrityError
 from dqshell.sqltext.statement import Statement
 from tests.limits import LIMIT
 
@@ -470,3 +470,22 @@ def test_a_virtual_table_that_the_server_does_not_know_is_left_alone(cluster: Sa
     writer.run("PRAGMA writable_schema = OFF")
     with Session(cluster.addresses, writer.database) as other:
         assert other.run("SELECT ok FROM t WHERE id = 3").fetchall() == [(None,)]
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_the_busy_timeout_holds_for_a_table_that_needs_triggers(
+    cluster: Sandbox, writer: Session, in_transaction: bool
+) -> None:
+    with Session(cluster.addresses, writer.database) as second:
+        second.limits.busy, second.limits.statement = 0.05, 20
+        writer.run("BEGIN IMMEDIATE")
+        if in_transaction:
+            second.run("BEGIN")
+        for _ in range(2):
+            with pytest.raises(Busy):
+                second.run("INSERT INTO t(ok) VALUES (1)")
+        writer.run("UPDATE t SET note = 'newer'")
+        writer.run("COMMIT")
+        assert second.run("INSERT INTO t(ok) VALUES (1)").rows_affected == 1
+        with pytest.raises(IntegrityError):
+            second.run("INSERT INTO t(ok) VALUES ('no')")

@@ -288,7 +288,7 @@ class DeclaredTypes:
 
             check_default(statement.sql)
         if self._triggers is not None:
-            self._triggers.before_change(connection, statement, self._reply_timeout())
+            self._triggers.before_change(connection, statement, is_open, self._reply_timeout())
         if statement.verb == "CREATE" and statement.target is not None:
             self._created.add(fold(statement.target.name))
         self._forget()

@@ -137,6 +137,10 @@ WAITS_FOR_STATEMENTS = Releases("1.18.3", "")
 """A node that loses the leadership answers nothing until each running statement has ended, or has rows to send
 (leader.c: sqlite3_progress_handler waits for the connection's mutex)."""
 
+QUEUES_LATER_WRITES = Releases("1.18.2", "")
+"""Only the first statement of a request gets Busy. A later one that writes, even to a temporary object, waits for the
+other writer without a limit."""
+
 ABORTS_ON_WAL = Releases("1.18.3", "1.18.4")
 """A node aborts at every start if its snapshot has a WAL, as nodes before 1.17.0 wrote it."""
 

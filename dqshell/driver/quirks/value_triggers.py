@@ -9,21 +9,23 @@ gone after its end, and are created again before the next transaction, where the
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from ...errors import Busy, DatabaseError, ProgrammingError
 from ...sqltext.quoting import fold, quoted, text_literal
-from ...sqltext.statement import Statement
+from ...sqltext.statement import ROLLBACK, Statement
 from ...system.log import Logger
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, identify
+from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, QUEUES_LATER_WRITES, identify
 from .typed_columns import GuardedTable, TypedColumns
 
 _log = Logger(__name__)
 
 _MAX_TABLES_WITH_TRIGGERS = 32  # tables that keep their triggers while more tables are created
+# A write that leaves nothing behind. DROP TRIGGER IF EXISTS is none if the trigger does not exist.
+_TAKE_LOCK = f"CREATE TEMP VIEW {OUR_NAME_PREFIX}lock AS SELECT 1;DROP VIEW temp.{OUR_NAME_PREFIX}lock"
 
 
 class ValueTriggers:
@@ -75,20 +77,22 @@ class ValueTriggers:
         checked = self._checked.get(table.folded_name)
         return checked is not None and checked.columns == table.columns
 
-    def before_change(self, connection: Connection, statement: Statement, reply_timeout: Patience) -> None:
+    def before_change(
+        self, connection: Connection, statement: Statement, is_open: bool, reply_timeout: Patience
+    ) -> None:
         """Prepare for a statement that may change the schema."""
         target = statement.target
         if statement.verb == "ALTER":  # it fails if a trigger names the column
             self.distrust()
-            _drop(connection, self._ever_guarded, reply_timeout)
+            _drop(connection, self._ever_guarded, is_open, reply_timeout)
         elif target is not None and target.kind == "table":  # triggers end with their table
             self._checked.pop(fold(target.name), None)
             if statement.writes:
-                self._thin_out(connection, reply_timeout)
+                self._thin_out(connection, is_open, reply_timeout)
         elif statement.verb != "CREATE":
             self.distrust()
 
-    def _thin_out(self, connection: Connection, reply_timeout: Patience) -> None:
+    def _thin_out(self, connection: Connection, is_open: bool, reply_timeout: Patience) -> None:
         """Drop the triggers of the tables that a dump has left behind. The next write to one creates them again.
 
         SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
@@ -98,7 +102,7 @@ class ValueTriggers:
             for name in tables:
                 del self._checked[name]
             self._in_transaction -= tables
-            _drop(connection, tables, reply_timeout)
+            _drop(connection, tables, is_open, reply_timeout)
 
     def _create(
         self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
@@ -108,7 +112,7 @@ class ValueTriggers:
                 _keep_temporary_objects_in_memory(connection, reply_timeout)
                 self._has_temporary = True
             _log.debug("creating temporary triggers that refuse values which would crash the server")
-            connection.exec(";".join(self._statements(tables)), reply_timeout=reply_timeout)
+            _run_together(connection, self._statements(tables), is_open, reply_timeout)
         except DatabaseError as error:
             if isinstance(error, Busy) or not error.survives:
                 raise
@@ -141,10 +145,27 @@ def _trigger_name(event: str, table: str) -> str:
     return quoted(f"{OUR_NAME_PREFIX}{event}_{table}")
 
 
-def _drop(connection: Connection, tables: Collection[str], reply_timeout: Patience) -> None:
+def _drop(connection: Connection, tables: Collection[str], is_open: bool, reply_timeout: Patience) -> None:
     if tables:
         drops = [sql for table in tables for sql in _drop_statements(table)]
-        connection.exec(";".join(drops), reply_timeout=reply_timeout)
+        _run_together(connection, drops, is_open, reply_timeout)
+
+
+def _run_together(connection: Connection, statements: Iterable[str], is_open: bool, reply_timeout: Patience) -> None:
+    """Send one request. Where only its first statement can get Busy, that one takes the lock for all of them."""
+    script = ";".join(statements)
+    if not identify(connection).may(QUEUES_LATER_WRITES):
+        connection.exec(script, reply_timeout=reply_timeout)
+    elif is_open:
+        connection.exec(f"{_TAKE_LOCK};{script}", reply_timeout=reply_timeout)
+    else:
+        try:
+            connection.exec(f"BEGIN IMMEDIATE;{script};COMMIT", reply_timeout=reply_timeout)
+        except DatabaseError as error:
+            if not connection.closed and not isinstance(error, Busy):
+                with suppress(ProgrammingError):  # there is no transaction if BEGIN has failed
+                    connection.exec(ROLLBACK)
+            raise
 
 
 def _drop_statements(table: str) -> list[str]:
