@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 _MAX_PAUSES = 20_000
 _MAX_THREAD_WORK_SECONDS = 5.0  # real ones; a thread that takes longer is blocked, for example by a lock of the test
 _POLL_SECONDS = 0.001
+_STRIDE_SECONDS = 2.0
 
 
 class Clock:
@@ -22,10 +23,11 @@ class Clock:
     elapsed     the seconds since it was made; a test may add to them
     pauses      the seconds of each `sleep`
     background  threads that `wait` does not wait for, because they do not end by themselves
+    dull_until  nothing happens before so many seconds have elapsed, so a `wait` oversleeps, which saves many polls
     """
 
     def __init__(self) -> None:
-        self.elapsed = 0.0
+        self.elapsed = self.dull_until = 0.0
         self.pauses: list[float] = []
         self._test = threading.current_thread()
         self._left_over = set(threading.enumerate()) - {self._test}  # from other tests; they must not move this clock
@@ -73,5 +75,6 @@ class Clock:
                 self.background |= working
         if interrupts.wait(file, events, 0.0, moment):
             return True
-        self.elapsed += max(seconds, 0.0)
+        if seconds > 0:
+            self.elapsed = max(self.elapsed + seconds, min(self.elapsed + _STRIDE_SECONDS, self.dull_until))
         return False

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 OLDEST, V1_18_1, V1_18_2, NEWEST = map(kind_of, ["1.11.1", "1.18.1", "1.18.2", "1.18.7"])
 N1, N2, N3, N4, N5 = (f"n{number}.invalid:1" for number in range(1, 6))
 
+ELECTION_SECONDS = 10.0  # a slow one on a busy cluster with go-dqlite's timing
+
 END, SILENCE = "the node closes the connection", "nothing comes"
 
 
@@ -41,7 +43,7 @@ class Fault:
     """What the client gets in place of an answer: a Failure, END, SILENCE, or an exception while it waits.
 
     runs     the node has run the request all the same
-    deposes  the next node leads afterwards
+    deposes  the next node leads afterwards: after an election, unless the answer is that of NOT_LEADER
     ends     the node cannot be reached afterwards
     pages    how many pages of a result arrive first
     then     is called when it happens
@@ -103,9 +105,10 @@ class Told(Listener):
 class SimulatedCluster:
     """Three voters, of which N1 leads. The database "db" has a table t (a UNIQUE).
 
-    requests  each SQL text, OPEN and DUMP that was sent, with the node that got it
-    down      the nodes that cannot be reached
-    was_cut   a connection was closed while its node had more to send
+    requests    each SQL text, OPEN and DUMP that was sent, with the node that got it
+    elected_at  nobody leads before so many seconds have elapsed
+    down        the nodes that cannot be reached
+    was_cut     a connection was closed while its node had more to send
     """
 
     def __init__(self, directory: Path) -> None:
@@ -113,6 +116,7 @@ class SimulatedCluster:
         self.kind: Releases = OLDEST
         self.members = [ServerInfo(number, address, VOTER) for number, address in enumerate([N1, N2, N3], 1)]
         self.leader = N1
+        self.elected_at = 0.0
         self.requests: list[tuple[str, str]] = []
         self.down: set[str] = set()
         self.was_cut = False
@@ -172,8 +176,13 @@ class SimulatedCluster:
         """How many requests contained this text."""
         return sum(text in request for _, request in self.requests)
 
-    def depose(self) -> None:
-        """The next node leads, and open transactions are rolled back."""
+    @property
+    def is_electing(self) -> bool:
+        return self.clock.elapsed < self.elected_at
+
+    def depose(self, seconds: float = ELECTION_SECONDS) -> None:
+        """Open transactions are rolled back, and the next node leads after so many seconds; 0 for a transfer."""
+        self.elected_at = self.clock.dull_until = self.clock.elapsed + seconds
         addresses = [member.address for member in self.members]
         self.leader = addresses[(addresses.index(self.leader) + 1) % len(addresses)]
         for stream in self.streams:
@@ -282,7 +291,7 @@ class _Stream:
                 self._coming += self._answer(request)[: fault.pages]
             self._coming.append(messages.encode(fault.answer) if isinstance(fault.answer, Failure) else fault.answer)
         if fault.deposes:
-            cluster.depose()
+            cluster.depose(0 if fault.answer is NOT_LEADER.answer else ELECTION_SECONDS)
         if fault.ends:
             cluster.down.add(self._address)
         fault.then()
@@ -315,6 +324,8 @@ class _Stream:
     def _response(self, request: Any) -> Any:
         cluster = self._cluster
         match request:
+            case messages.Leader() if cluster.is_electing:
+                return messages.Server(0, "")
             case messages.Leader():
                 return next(messages.Server(m.id, m.address) for m in cluster.members if m.address == cluster.leader)
             case messages.Cluster():
@@ -331,7 +342,7 @@ class _Stream:
             case messages.Open():
                 self._name, self.database = request.name, cluster.connect(request.name)
                 return messages.Db(0)
-            case _ if self._address != cluster.leader:
+            case _ if self._address != cluster.leader or cluster.is_electing:
                 return NOT_LEADER.answer
             case _ if self.database is None:
                 return Failure(12, "no database opened")

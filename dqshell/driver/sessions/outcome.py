@@ -102,16 +102,29 @@ def kind_of(statement: Statement) -> str:
 
 
 class Retries:
-    """Limits the attempts of one statement, and the pauses between them. `begun`: when the first one began."""
+    """Limits the attempts of one statement, and the pauses between them. `begun`: when the first one began.
+
+    The wait for a leader and the wait for another writer each have their own limit, and neither uses up the other.
+    """
 
     def __init__(self, limits: Limits, begun: float) -> None:
         self._limits = limits
         self._begun = begun
+        self._locked_since: float | None = None  # on the present leader
         self._pause = _FIRST_PAUSE_SECONDS
         self._has_met_silence = False
 
+    def count(self, error: DatabaseError, sent: float) -> None:
+        """The attempt that began at the time `sent` has failed. A server may itself wait before it answers Busy."""
+        if self._locked_since is None:
+            if isinstance(error, Busy):
+                self._locked_since = sent
+        elif not isinstance(error, Busy):
+            self._begun += sent - self._locked_since
+            self._locked_since = None
+
     def allow(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
-        """Whether another attempt is safe after this error, and there is time for it."""
+        """Whether another attempt is safe after this error, which was counted, and there is time for it."""
         kind, cause = kind_of(statement), error.for_log
         if obstacle := self._obstacle(error, statement, transaction, commits):
             _log.info("not retrying the %s after %s: %s", kind, cause, obstacle)
@@ -122,10 +135,10 @@ class Retries:
 
     def _obstacle(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
         """Why there is no further attempt; "" if there is one."""
-        spent = clock.monotonic() - self._begun
         if isinstance(error, BusySnapshot):
             return "another connection has written since its transaction read, so waiting cannot help"
-        if isinstance(error, Busy):
+        if self._locked_since is not None:
+            spent = clock.monotonic() - self._locked_since
             return "" if spent + self._pause < self._limits.busy else "the busy timeout is over"
         if danger := danger_of_retry(error, statement, transaction, commits):
             return danger
@@ -133,8 +146,8 @@ class Retries:
             if self._has_met_silence:
                 return "a second leader fell silent, so the statement is the likely cause, and would block them all"
             self._has_met_silence = True
-        # It takes long to notice that the network has lost a connection, and the leader may be there all the time.
-        if spent >= self._limits.patience and not isinstance(error, ConnectionDropped):
+            return ""  # silence takes long to notice, and there may have been a leader all the time
+        if clock.monotonic() - self._begun >= self._limits.patience:
             return "the time to wait for a leader is over"
         return ""
 

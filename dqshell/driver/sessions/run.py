@@ -130,17 +130,19 @@ class Run:
             if state.transaction.is_lost:
                 return self.settlement.in_lost_transaction()
             connection = self._connection(is_retry=retries is not None)
+            sent = clock.monotonic()
             try:
                 return self._with_later_pages(sender.attempt(connection, params), connection, params)
             except DatabaseError as error:
                 self._note_failure(error, connection, params)
+                retries = retries or Retries(state.link.limits, sender.begun)
+                retries.count(error, sent)
                 if self.settlement.is_in_doubt:
                     # A COMMIT had no answer, but its token tells what became of it.
                     result = self.settlement.resolve_doubt(error)
                     if result is not None:
                         return result
                     continue
-                retries = retries or Retries(state.link.limits, sender.begun)
                 if not retries.allow(error, self._statement, state.transaction, sender.is_committing):
                     return self._fail(error, params)
                 self._prepare_retry(error)

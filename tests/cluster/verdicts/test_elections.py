@@ -118,6 +118,6 @@ def test_a_transfer_that_the_leader_gives_up_has_an_unknown_outcome_after_the_wa
 
 
 def test_a_transfer_is_not_applied_if_the_node_leads_no_longer(simulated):
-    simulated.before_request = lambda _: simulated.sim.depose()
+    simulated.before_request = lambda _: simulated.sim.depose(0)
     talk = answer_yes(simulated, "transfer C --yes --expect-leader A")
     assert (talk.code, simulated.leader()) == (4, "B"), talk

@@ -109,6 +109,12 @@ def watches_an_idle_reader(sim):
     return sim.session("BEGIN", SELECT, limits=Limits()).keeper.idle.may_expire
 
 
+@guard(NEWEST, "QUEUES_LATER_WRITES")
+def takes_the_lock_for_its_triggers(sim):
+    sim.session("CREATE TABLE d (at DATE)").run("INSERT INTO d VALUES (1)")
+    return sim.count("BEGIN IMMEDIATE;CREATE TEMP TRIGGER")
+
+
 @guard(NEWEST, "KEEPS_LOST_COMMITS")
 def marks_a_node_that_lost_a_large_commit(sim):
     session = sim.session()
@@ -209,7 +215,7 @@ def reads_no_more_from_a_former_leader(sim):
     pages = session.run(MANY_ROWS).pages
     next(pages)
     sim.clock.sleep(60)
-    sim.depose()
+    sim.depose(0)
     with suppress(Error):
         list(pages)
         return False

@@ -14,6 +14,7 @@ from tests.driver.simulated import (
     BUSY,
     CRASH,
     DROPPED,
+    ELECTION_SECONDS,
     FROZEN,
     IO_ERROR,
     LEADERSHIP_LOST,
@@ -52,7 +53,7 @@ def failure(session, sql, *params):
 
 def session_of(sim, *script, **options):
     session = sim.session(*script, **options)
-    session.limits.statement = 6  # a little longer than it takes to notice another leader
+    session.limits.statement = ELECTION_SECONDS + 2  # a little longer than it takes to notice another leader
     return session
 
 
@@ -387,6 +388,29 @@ def test_a_write_waits_for_another_writer_with_growing_pauses(sim):
     session.run(INSERT)
     assert (sim.rows, sim.clock.pauses) == ([1], [0.005, 0.01, 0.02, 0.04, 0.08, 0.1, 0.1])
     assert (any(sim.told.waits), sim.told.waits[-1], sim.told.notices) == (True, "", [])
+
+
+@pytest.mark.parametrize("was_locked_before", [False, True])
+def test_the_busy_timeout_begins_anew_after_an_election(sim, was_locked_before):
+    session = sim.session()
+    four_seconds = [BUSY] * 44
+    sim.fail(INSERT, *four_seconds * was_locked_before, NOT_LEADER.but(deposes=False, then=sim.depose), *four_seconds)
+    session.run(INSERT)
+    assert sim.rows == [1]
+
+
+def test_the_wait_for_a_writer_does_not_use_up_the_wait_for_a_leader(sim):
+    session = sim.session()
+    session.limits.busy = 60
+    sim.fail(INSERT, BUSY, BUSY.but(then=lambda: sim.clock.sleep(30)), NOT_LEADER)
+    assert (session.run(INSERT).node, sim.rows) == (N2, [1])
+
+
+def test_a_long_timeout_does_not_use_up_the_wait_for_a_leader(sim):
+    session = sim.session()
+    session.limits.step = 30
+    sim.fail(SELECT, FROZEN)
+    assert session.run(SELECT).node == N2
 
 
 def test_a_write_waits_no_longer_than_the_busy_timeout(sim):

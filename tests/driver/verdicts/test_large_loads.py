@@ -38,23 +38,23 @@ def test_it_warns_once_and_stops_after_the_wait(sim):
         load(sim)
     assert (raised.value.advice, sim.rows, sim.is_locked) == (Facts(N1, "db"), [], False)
     assert sim.told.warnings == [Facts("crash", "db")]
-    assert 15 <= sim.clock.elapsed < 16
+    assert 15 <= sim.clock.elapsed - sim.elected_at < 16
 
 
 @pytest.mark.parametrize("remedy", ["restart", "promotion"])
 def test_it_goes_on_when_the_cluster_has_recovered(sim, monkeypatch, remedy):
     def pause(seconds):
         sim.clock.sleep(seconds)
-        if sim.clock.elapsed > 5 and remedy == "restart":
+        if sim.clock.elapsed > 15 and remedy == "restart":
             sim.down.clear()
-        elif sim.clock.elapsed > 5:
+        elif sim.clock.elapsed > 15:
             sim.members = [ServerInfo(4, N4, VOTER), *sim.members[1:]]
 
     monkeypatch.setattr("dqshell.system.clock.sleep", pause)
     sim.members.append(ServerInfo(4, N4, 1))
     lose_leader(sim)
     load(sim)
-    assert (len(sim.rows), 5 < sim.clock.elapsed < 6) == (len(ROWS), True)
+    assert (len(sim.rows), 15 < sim.clock.elapsed < 16) == (len(ROWS), True)
 
 
 @pytest.mark.parametrize("case", ["small", "transfer", "old release", "five voters"])
@@ -66,7 +66,7 @@ def test_it_goes_on_at_once(sim, case):
         sim.members += [ServerInfo(4, N4, VOTER), ServerInfo(5, N5, VOTER)]
     lose_leader(sim, NOT_LEADER if case == "transfer" else CRASH)
     load(sim, rows)
-    assert (len(sim.rows), sim.clock.elapsed < 1) == (len(rows), True)
+    assert (len(sim.rows), sim.clock.elapsed - sim.elected_at < 1) == (len(rows), True)
     assert bool(sim.told.warnings) == (case in ("transfer", "five voters"))
 
 
@@ -110,7 +110,7 @@ def test_a_leader_that_has_handed_over_before_it_stopped_has_not_failed(sim, mon
     session = sim.session()
     sim.down.add(N1)
     sim.cut_connections()
-    sim.depose()
+    sim.depose(0)
     if not was_drained:  # nobody leads yet when the closed connection is noticed
         monkeypatch.setattr(Link, "other_leader", lambda _: None)
     with suppress(TimedOut), session.load.running(expected=200_000):

@@ -170,7 +170,7 @@ def test_behind_a_tunnel_the_node_may_have_outlived_its_connection(sim, is_down)
 
 def test_a_node_that_has_lost_the_leadership_before_the_commit_is_not_marked(sim):
     session = sim.session("BEGIN", LARGE_INSERT)
-    sim.depose()
+    sim.depose(0)
     assert (type(failure(session, "COMMIT")), sim.weights, sim.told.warnings) == (errors.TransactionLost, {}, [])
 
 

@@ -54,8 +54,7 @@ def test_a_session_does_not_seem_connected_while_it_connects_for_a_second_begin(
 @pytest.mark.parametrize(("fault", "is_refused"), [(CRASH, True), (BUG, True), (NOT_LEADER, False)])
 def test_the_last_rowid_is_refused_only_if_an_insert_may_have_set_it_on_a_lost_connection(sim, fault, is_refused):
     session = sim.session()
-    session.limits.wait = 1
-    sim.fail(INSERT, fault.but(then=lambda: sim.clock.sleep(1)))
+    sim.fail(INSERT, fault.but(then=lambda: sim.clock.sleep(session.limits.wait)))
     failure(session, INSERT)
     if is_refused:
         assert type(failure(session, "SELECT last_insert_rowid()")) is errors.Refused

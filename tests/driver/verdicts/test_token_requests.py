@@ -149,10 +149,10 @@ def test_a_settled_write_says_so_if_its_number_of_rows_is_lost(sim, once, sql, l
 @pytest.mark.parametrize("during", [CLAIM, "SELECT sequence"])
 def test_a_claim_without_an_answer_is_awaited_until_the_end_of_the_wait_and_settled_once_later(sim, once, during):
     session = once()
-    session.limits.wait = 1
     sim.fail(INSERT, APPLIED_UNANSWERED)
     sim.fail(during, STUCK)
-    assert (failure(session, INSERT).outcome, sim.clock.elapsed) == (Outcome.UNKNOWN, pytest.approx(1, abs=0.01))
+    assert failure(session, INSERT).outcome is Outcome.UNKNOWN
+    assert sim.clock.elapsed - sim.elected_at == pytest.approx(session.limits.wait, abs=1)
     session.connect()
     assert sim.count(CLAIM) == 2
 

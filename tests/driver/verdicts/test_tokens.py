@@ -311,11 +311,11 @@ def locked_after(sim, fault):
 @pytest.mark.parametrize("has_run", [False, True])
 def test_a_doubt_that_outlasts_the_wait_is_stored_and_settled_before_the_next_write(sim, once, journal, has_run):
     session = once()
-    session.limits.wait = 2
     sim.fail(INSERT, locked_after(sim, LEADERSHIP_LOST.but(runs=has_run)))
     error = failure(session, INSERT)
     assert (type(error), error.advice, stored(journal)) == (errors.LeadershipLost, Facts("settle"), [INSERT])
-    assert (1.8 < sim.clock.elapsed <= 2, sim.clock.pauses[:6]) == (True, [0.005, 0.01, 0.02, 0.04, 0.08, 0.1])
+    assert sim.clock.elapsed - sim.elected_at == pytest.approx(session.limits.wait, abs=1)
+    assert sim.clock.pauses[:6] == [0.005, 0.01, 0.02, 0.04, 0.08, 0.1]
     sim.sqlite.execute("ROLLBACK")
     session.run(OTHER_INSERT)
     assert (sim.told.notices[-1], stored(journal)) == (Facts(INSERT, "applied" if has_run else "not applied"), [])
@@ -337,7 +337,6 @@ def test_a_commit_that_cannot_be_settled_says_that_the_transaction_is_in_doubt(s
 
 def test_a_doubt_names_our_own_lost_connection_that_keeps_it_from_being_settled(sim, once):
     session = once()
-    session.limits.wait = 2
     sim.network.lost_locks.note(N2, "db")
     sim.fail(INSERT, locked_after(sim, LEADERSHIP_LOST))
     error = failure(session, INSERT)

@@ -158,7 +158,7 @@ def test_a_query_that_was_sent_along_may_take_longer_than_one_that_was_given_up(
 
 
 @pytest.mark.parametrize(
-    ("silence", "deposes", "seconds"), [(8, False, 8), (FOR_EVER, True, 6), (FOR_EVER, False, 601)]
+    ("silence", "deposes", "seconds"), [(8, False, 8), (FOR_EVER, True, 10), (FOR_EVER, False, 601)]
 )
 def test_a_write_waits_for_a_query_that_was_sent_along_while_its_node_leads(sim, session, silence, deposes, seconds):
     session.limits.wait = 1000

@@ -88,10 +88,10 @@ class Doubts:
         Raises Error if time runs out; the doubt is remembered.
         """
         self.keep(doubt)
+        connection = connect()
         deadline = Deadline(self._limits.patience)
         pause = 0.005
         while True:
-            connection = connect()
             left = max(deadline.left, pause)
             try:
                 fate = doubt.token.settle(connection, ReplyTimeout(self._link, left))
@@ -105,6 +105,7 @@ class Doubts:
                     self._listener.waiting("a transaction is still open, perhaps the one in doubt: waiting for its end")
                 clock.sleep(pause)
                 pause = min(pause * 2, 0.1)
+                connection = connect()
             else:
                 self._remove(doubt, fate)
                 return fate
