@@ -19,8 +19,10 @@ from tempfile import TemporaryFile
 from typing import Any, BinaryIO, Protocol
 
 from ..driver import Result, Session
+from ..driver.node.crashes import may_ask_another
 from ..driver.quirks.releases import DIES_OF_READERS
-from ..errors import ReadCutOff, TimedOut
+from ..driver.sessions.retry_rule import Attempts
+from ..errors import NotApplied, ReadCutOff, TimedOut
 from ..output.console import Console
 from ..render.renderer import Write
 from ..sqltext.subquery import Subquery
@@ -51,8 +53,33 @@ Plan = Callable[[Reader], Sequence[Subquery]]
 def read_consistently(
     session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
 ) -> None:
-    """Call `work` once, with the reader on which `plan` was called last. Its output reaches `write`. Raises Error."""
-    session.connect()
+    """Call `work` with the reader on which `plan` was called last. Its output reaches `write`. Raises Error.
+
+    If the leader is lost before there is any output, all of it begins again, unless it may have stopped that node.
+    """
+    may_begin_again = not session.transaction.in_progress
+
+    def pass_on(text: str) -> None:
+        nonlocal may_begin_again
+        may_begin_again = False
+        write(text)
+
+    attempts = Attempts(session.retry_rule)
+    while True:
+        session.connect()
+        hard_limit = Deadline(session.limits.statement or inf)  # it ends a transaction, too
+        try:
+            return _read(session, console, plan, work, pass_on)
+        except NotApplied as error:
+            if not (may_begin_again and may_ask_another(error)) or hard_limit.has_passed:
+                raise
+            attempts.failed(error)
+            console.notice(f"{error.node}: {error.reason}; reading again")
+
+
+def _read(
+    session: Session, console: Console, plan: Plan, work: Callable[[Reader, Write], object], write: Write
+) -> None:
     if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
         with closing(_HeldOutput()) as held:
             with session.atomic(write=False):
