@@ -99,8 +99,14 @@ def look(
     cluster = cluster or KnownCluster(addresses)
     servers = cluster.servers
 
-    def ask(addresses: Iterable[str], cluster: KnownCluster) -> tuple[View, Census]:
-        return _Round(cluster, network, timeout, silence, wait_rule, with_releases).view(addresses)
+    def ask(addresses: Sequence[str], cluster: KnownCluster) -> tuple[View, Census]:
+        new_round = partial(_Round, cluster, network, timeout, silence, wait_rule, with_releases)
+        silent_before = set(silence)
+        view, census = new_round().view(addresses)
+        if view.leader is None and view.majority_answers and silence.keys() - silent_before:
+            # They may have elected a leader while we waited for a silent node, which is not awaited again.
+            return new_round().view(addresses)
+        return view, census
 
     view, census = ask(addresses, cluster)
     if not any(node.is_online for node in view.nodes) and (remembered := remembered_cluster(network, cluster)):

@@ -17,12 +17,13 @@ it must be neither started nor left out by `recover`. The same holds for a node 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from errno import ECONNREFUSED
 
 from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
 from ...system.shell_command import GIVEN, remote_command
 from ...wire.framing import PeerSpeaksTls
 from ...wording import listed, plural
-from ..transport.dial import Answered, NotAccepted, OtherProgram, Rejected
+from ..transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected
 from ..transport.via import Via
 
 
@@ -66,6 +67,7 @@ class Absent:
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
         self._via = via
         self.down: list[str] = []
+        self.stopped: list[str] = []  # those of `down` whose own machine has refused or closed the connection
         self.silent: list[str] = []
         self.accepting: list[str] = []
         self.busy: list[str] = []
@@ -93,6 +95,9 @@ class Absent:
                     self.busy.append(address)
             else:
                 self.down.append(address)
+                has_no_route = isinstance(cause, NotConnected) and cause.errno != ECONNREFUSED
+                if not has_no_route and address not in via.routes:
+                    self.stopped.append(address)
 
     def __len__(self) -> int:
         return len(self.down) + len(self.silent) + len(self.unusable)

@@ -130,7 +130,7 @@ def out_of_reach(leader: str, naming: int, voters: int, absent: Absent) -> str:
         return f"{leader} leads according to {naming} of {voters} voters, but rejects this machine"
     if leader in absent.unusable:
         return f"{leader} leads according to {naming} of {voters} voters, but cannot be asked"
-    if leader in absent.busy:
+    if leader in absent.accepting:
         return f"{leader} leads according to {naming} of {voters} voters, but does not answer"
     return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
 
@@ -146,6 +146,11 @@ def how_to_reach(leader: str, absent: Absent) -> str:
         return absent.about_answers()
     if leader in absent.accepting:
         return absent.about_silence()
+    if leader in absent.stopped:
+        return (
+            f"{leader} takes no connections. If it has just stopped, the others elect a new leader within seconds. If "
+            "they keep naming it, use a tunnel (--via), or run dqshell on one of the nodes."
+        )
     doubt = " It may also be busy or frozen." if leader in absent.silent else ""
     return (
         f"Check the route and the firewall from here to {leader}, use a tunnel (--via), or run dqshell on one of the "
