@@ -79,6 +79,9 @@ class ChosenSettings:
             return value
         return self._keys[key].default
 
+    def is_given(self, key: str) -> bool:
+        return key in self._values
+
     def origin(self, key: str) -> str:
         """A description of where the value comes from; "" if there is none."""
         if key in self._values:

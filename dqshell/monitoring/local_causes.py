@@ -51,7 +51,7 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
 
 def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:
     network = context.target.network
-    return ask_nodes(addresses, network, min(STEP_TIMEOUT_SECONDS, network.timeout), {}, None).nodes
+    return ask_nodes(addresses, network, network.brief(STEP_TIMEOUT_SECONDS), {}, None).nodes
 
 
 def _causes_in_directory(

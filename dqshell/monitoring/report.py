@@ -110,22 +110,21 @@ class Report:
     @cached_property
     def _view(self) -> View:
         target = self._context.target
-        timeout = min(STEP_TIMEOUT_SECONDS, target.network.timeout)
+        timeout = target.network.brief(STEP_TIMEOUT_SECONDS)
         return look(
             target.addresses,
             target.network,
             timeout,
             self._context.console,
-            wait_rule=once_led(STEP_TIMEOUT_SECONDS / 2),
+            wait_rule=once_led(target.network.brief(STEP_TIMEOUT_SECONDS / 2)),
             with_releases=True,
             cluster=target.cluster,
         )
 
     @cached_property
     def _examination(self) -> Examination:
-        scope = Scope(
-            directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=STEP_TIMEOUT_SECONDS
-        )
+        timeout = self._context.target.network.brief(STEP_TIMEOUT_SECONDS)
+        scope = Scope(directory=self._directory, reads_stopped_node=self._is_quick_to_read(), timeout=timeout)
         return Examination(self._context, self._view, gather(self._context, self._view, scope))
 
     def _is_quick_to_read(self) -> bool:

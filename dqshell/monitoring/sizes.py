@@ -20,10 +20,11 @@ def open_database(context: Context, view: View, name: str) -> Session:
     assert view.leader is not None
     if reason := why_not_open(name, context, view):
         raise Refused(reason)
+    seconds = context.target.network.brief(STEP_TIMEOUT_SECONDS)
     return context.target.reached_through([view.leader.address]).session(
         name,
         Listener(),
-        limits=Limits(step=STEP_TIMEOUT_SECONDS, wait=STEP_TIMEOUT_SECONDS, busy=0.0, statement=STEP_TIMEOUT_SECONDS),
+        limits=Limits(step=seconds, wait=seconds, busy=0.0, statement=seconds),
         readonly=True,
         create=False,
     )

@@ -101,6 +101,7 @@ class _Watcher:
 
     def glance(self, seconds: float) -> View:
         cluster = self._target.cluster
+        seconds = self._target.network.brief(seconds)
         view = self._observer.glance(seconds)
         before = cluster.members  # it has followed the members, unless the view is that of a successor
         # After a recovery, a first node that was kept alone looks like a new cluster. A watch must outlast that.
@@ -130,7 +131,7 @@ class _Examiner:
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed
         if self._gathered is None or state != self._gathered_for or self._expiry.has_passed:
-            self._gathered = gather(self._context, view, Scope(timeout=min(STEP_TIMEOUT_SECONDS, network.timeout)))
+            self._gathered = gather(self._context, view, Scope(timeout=network.brief(STEP_TIMEOUT_SECONDS)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
         return Examination(self._context, view, self._gathered, leaderless=leaderless)

@@ -13,7 +13,6 @@ from ..cluster.status import probe
 from ..cluster.status.node import View
 from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
-from ..driver.routing.stale_reads import VOTER_TIMEOUT
 from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
 from ..sql.executor import outdated
@@ -72,7 +71,7 @@ class Background:
             begun = clock.monotonic()
             session = self.interpreter.session
             usual = session.network
-            network = Network(min(_STEP_TIMEOUT_SECONDS, usual.timeout), usual.dial, usual.transport)
+            network = Network(usual.brief(_STEP_TIMEOUT_SECONDS), usual.dial, usual.transport)
             network.remembered = usual.remembered
             network.application = usual.application
             view = probe.look(session.addresses, network, cluster=session.cluster)
@@ -160,7 +159,7 @@ class SessionKeeper:
             except DatabaseError as error:
                 doubt = error.message
         if check is not None:
-            check.ask(VOTER_TIMEOUT)
+            check.ask()
             with self.using(), session.keeper:
                 doubt = check.doubt()
         if doubt:

@@ -101,7 +101,7 @@ def ask(view: View, network: Network) -> Membership:
     if view.leader is None or not view.leader_is_confirmed:
         return Membership(application, unchecked="there is no leader")
     try:
-        with network.connect(view.leader.address, min(_STEP_TIMEOUT_SECONDS, network.timeout)) as connection:
+        with network.connect(view.leader.address, network.brief(_STEP_TIMEOUT_SECONDS)) as connection:
             open_for_reading(connection, application.database)
             return read(connection, application.database, application)
     except Interrupted:

@@ -49,11 +49,11 @@ class Leadership:
 def look_at_all(listener: Listener, target: Target, *, needs_members: bool = True) -> View:
     """The cluster, with the status and the release of each node.
 
-    Once the leader is known, silent nodes do not get all of their time, which is long enough for a busy leader.
+    Once the leader is known, silent nodes get only a part of the default timeout, which is meant for a busy leader.
 
     Raises NoLeader if no node tells who the members are. A caller that reports this itself turns `needs_members` off.
     """
-    wait_rule = once_led(_SHARE_OF_TIMEOUT * target.network.timeout)
+    wait_rule = once_led(target.network.brief(_SHARE_OF_TIMEOUT * target.network.timeout))
     view = _look(target, listener, wait_rule, with_releases=True)
     if needs_members and view.authority is None:
         raise NoLeader(view.no_members, view.report(), advice_without_leader(view.outage()))
@@ -62,7 +62,7 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
 
 def look_briefly(listener: Listener, target: Target) -> Leadership:
     """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
-    timeout = min(target.network.timeout, _BRIEF_STEP_SECONDS)
+    timeout = target.network.brief(_BRIEF_STEP_SECONDS)
     return Leadership(_look(target, listener, once_led(), timeout))
 
 

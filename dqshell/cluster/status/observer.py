@@ -23,8 +23,8 @@ class Observer:
     """Looks at the cluster `target`. All its waiting shares one `countdown` of `wait` seconds, which by default
     are those that a change may take.
 
-    A look gives a voter two seconds at most, and other nodes only a moment more than the voters took. A node that is
-    far away or busy would seem to be down each time, so the `awaited` ones get the whole --timeout.
+    A look gives a voter two seconds by default, and other nodes only a moment more than the voters took. A node that
+    is far away or busy would seem to be down each time, so the `awaited` ones get the whole --timeout.
     """
 
     def __init__(
@@ -46,7 +46,7 @@ class Observer:
     def look(self) -> View:
         """The cluster as plans need it: with what the application's tables say about each node. Never fails."""
         target = self._target
-        view = self._ask(min(target.network.timeout, _STEP_TIMEOUT_SECONDS), _once_voters_answered)
+        view = self._ask(target.network.brief(_STEP_TIMEOUT_SECONDS), _once_voters_answered)
         if late := [address for address in self._awaited if address in target.silence]:
             for address in late:
                 del target.silence[address]
@@ -76,7 +76,7 @@ class Observer:
         Each has `seconds` for a step, but no more than in a look.
         """
         network = self._target.network
-        timeout = min(network.timeout, _STEP_TIMEOUT_SECONDS, seconds)
+        timeout = min(network.brief(_STEP_TIMEOUT_SECONDS), seconds)
         addresses = [*self._members, *self._target.addresses]
         view = ask_nodes(addresses, network, timeout, {}, wait_rule, self._target.cluster, self._with_releases)
         if view.leader is not None:

@@ -139,4 +139,5 @@ def network_of(
         dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, tunnels)
     network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
     network.via = via
+    network.is_timeout_given = chosen.is_given("timeout")
     return network

@@ -69,7 +69,7 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
         return SEVERAL_DATABASES
     if len(members) == 1:
         return ""
-    who = members_that_may(MIXES_DATABASES, members, network, min(_WARNING_PROBE_SECONDS, network.timeout))
+    who = members_that_may(MIXES_DATABASES, members, network, network.brief(_WARNING_PROBE_SECONDS))
     return f"{MIXING}, and {who}" if who else ""
 
 

@@ -26,10 +26,11 @@ __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 class Network:
     """The way to the nodes of a cluster. It connects through `dial`: plain TCP and unix sockets, or a `transport`."""
 
-    __slots__ = ("application", "dial", "lost_locks", "remembered", "timeout", "transport", "via")
+    __slots__ = ("application", "dial", "is_timeout_given", "lost_locks", "remembered", "timeout", "transport", "via")
 
     def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
         self.timeout = timeout  # seconds for each step with a node
+        self.is_timeout_given = False  # by the user, as an option or a setting
         self.dial = dial_ or dial
         self.transport = transport
         self.application: Application | None = None  # what runs the nodes, if that is known
@@ -45,6 +46,10 @@ class Network:
     @product.setter
     def product(self, application: Application | None) -> None:
         self.application = application
+
+    def brief(self, seconds: float) -> float:
+        """The timeout for a step that should take only so many seconds. One that the user has given is never cut."""
+        return self.timeout if self.is_timeout_given else min(self.timeout, seconds)
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""

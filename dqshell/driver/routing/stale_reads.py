@@ -24,7 +24,7 @@ from .network import Network
 
 _log = Logger(__name__)
 
-VOTER_TIMEOUT = 2.0  # seconds to wait for the voters
+VOTER_TIMEOUT = 2.0  # seconds to wait for the voters, unless the user has given a longer timeout
 VOTE_BEFORE_READ_SECONDS = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
 QUICK_ANSWER_SECONDS = 0.2  # less than it takes to elect another leader
 _HEAD_START_SECONDS = 0.02  # seconds before more voters than necessary are asked
@@ -37,12 +37,13 @@ class Voters:
 
     def __init__(self, leader: Server, members: Sequence[ServerInfo], network: Network) -> None:
         self.leader = leader
+        self.timeout = max(VOTER_TIMEOUT, network.brief(VOTER_TIMEOUT))  # seconds for a vote
         self._members = members
         self._network = network
         self._idle: dict[str, Connection] = {}
         self._is_closed = False
 
-    def ask(self, seconds: float = VOTER_TIMEOUT, search: Search | None = None) -> Vote:
+    def ask(self, seconds: float | None = None, search: Search | None = None) -> Vote:
         """Ask whether a majority follows the leader. Does not wait for the answers, which may take `seconds`.
 
         The `search` that found the leader has asked some of the voters already.
@@ -83,14 +84,14 @@ class Vote:
     """
 
     def __init__(
-        self, voters: Voters, members: Sequence[ServerInfo], seconds: float, search: Search | None = None
+        self, voters: Voters, members: Sequence[ServerInfo], seconds: float | None, search: Search | None = None
     ) -> None:
         self._started = clock.monotonic()
         self.begun = search.begun if search else self._started
         self._voters = voters
         self._all_voters = [member for member in members if member.role == VOTER]
         self._others = [voter.address for voter in self._all_voters if voter.id != voters.leader.id]
-        self._seconds = seconds
+        self._seconds = voters.timeout if seconds is None else seconds
         self._following: set[str] = set()
         self._refusals = 0
         if search:  # it has asked some voters already, and their answers count
@@ -167,13 +168,13 @@ class ReadCheck:
         self._keeps_transactions = kind.may(KEEPS_TRANSACTIONS)
         self._voters = voters
         self._doubt = "the voters were not asked"
-        usual_timeout = _shorten_timeout(connection)
+        usual_timeout = _shorten_timeout(connection, self._voters)
         try:
             self._members = connection.cluster()  # they may have changed since the connection was made
         finally:
             connection.timeout = usual_timeout
 
-    def ask(self, seconds: float) -> None:
+    def ask(self, seconds: float | None = None) -> None:
         """Ask the voters until a majority confirms the leader, all have answered, or time runs out.
 
         Raises Cancelled.
@@ -186,7 +187,7 @@ class ReadCheck:
             return self._doubt
         connection = self._connection
         leader = self._voters.leader.address
-        usual_timeout = _shorten_timeout(connection)
+        usual_timeout = _shorten_timeout(connection, self._voters)
         try:
             if self._keeps_transactions and hides_rows(connection):
                 cure = "if it stays open, restart that node"
@@ -202,10 +203,10 @@ class ReadCheck:
         return ""
 
 
-def _shorten_timeout(connection: Connection) -> float:
+def _shorten_timeout(connection: Connection, voters: Voters) -> float:
     """Wait no longer for the leader than for the voters. Returns the timeout to restore."""
     usual = connection.timeout
-    connection.timeout = min(usual, VOTER_TIMEOUT)
+    connection.timeout = min(usual, voters.timeout)
     return usual
 
 

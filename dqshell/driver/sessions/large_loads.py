@@ -163,7 +163,7 @@ class Load:
         """
         named: dict[str, str] = {}
         leader, members = None, self._link.members
-        for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, _VOTER_ANSWER_SECONDS):
+        for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, self._answer_seconds):
             named[address] = its_leader
             # The application may have given the vote to another node by now.
             if its_leader == address and same_cluster(self._link.members, its_members):
@@ -173,9 +173,13 @@ class Load:
         after_a_failure = len(voters) - len(missing) - 1
         return [] if 2 * after_a_failure > len(voters) else missing
 
+    @property
+    def _answer_seconds(self) -> float:
+        return self._link.network.brief(_VOTER_ANSWER_SECONDS)
+
     def _ask(self, address: str) -> tuple[str, str, list[ServerInfo]]:
         try:
-            with self._link.network.connect(address, _VOTER_ANSWER_SECONDS) as connection:
+            with self._link.network.connect(address, self._answer_seconds) as connection:
                 return address, connection.leader().address, connection.cluster()
         except DatabaseError:
             return address, "", []

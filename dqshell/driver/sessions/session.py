@@ -23,7 +23,7 @@ from ..routing.known_cluster import KnownCluster
 from ..routing.link import Link
 from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
-from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
+from ..routing.stale_reads import ReadCheck
 from .atomic import Atomic
 from .background import Keeper
 from .bulk_work import BulkWork
@@ -286,10 +286,10 @@ class Session:
 
         return OwnQueries(self._state, self.keeper, self.connect, query)
 
-    def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
+    def doubt(self, seconds: float | None = None) -> str:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
 
-        `seconds`: how long to wait for the voters. Raises Cancelled.
+        `seconds`: how long to wait for the voters; by default 2, or a longer `timeout` setting. Raises Cancelled.
         """
         if lost := self.reads.take_lost():
             return lost

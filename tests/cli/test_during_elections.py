@@ -1,0 +1,83 @@
+"""Commands with their default options, during an election that takes as long as a real one."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from dqshell.errors import NodeUnreachable
+from dqshell.wire import messages
+from tests.driver import simulated
+from tests.driver.simulated import BUSY, CRASH, LEADERSHIP_LOST, N1, N2, N3, NEWEST, NOT_LEADER, OLDEST, STUCK
+from tests.facts import Facts
+
+ROWS_OF_T = 'SELECT t."a"'
+
+
+def test_an_import_waits_for_the_leader_and_then_for_another_writer(on_sim, sim, tmp_path):
+    (file := tmp_path / "t.jsonl").write_text('{"a": 1}\n')
+    sim.fail("BEGIN IMMEDIATE", NOT_LEADER.but(deposes=False, then=sim.depose), BUSY)
+    assert (on_sim("import", "db", str(file), "--table", "t").code, sim.rows) == (0, [1])
+
+
+@pytest.mark.parametrize("kind", [OLDEST, NEWEST])
+@pytest.mark.parametrize(
+    ("fault", "options", "expected"),
+    [
+        (NOT_LEADER, [], (0, "1\n")),
+        (LEADERSHIP_LOST, [], (0, "1\n")),
+        (CRASH, [], (4, "")),
+        (STUCK, ["--statement-timeout", "1"], (4, "")),
+    ],
+)
+def test_an_export_begins_again_if_only_the_leadership_was_lost(on_sim, sim, kind, fault, options, expected):
+    sim.kind = kind
+    sim.sqlite.execute("INSERT INTO t VALUES (1)")
+    sim.fail(ROWS_OF_T, fault)
+    done = on_sim("export", "db", "t", *options)
+    assert (done.code, done.stdout) == expected, done.stderr
+
+
+@pytest.mark.parametrize(("kind", "code"), [(OLDEST, 4), (NEWEST, 0)])
+def test_an_export_writes_no_row_twice(on_sim, sim, kind, code):
+    sim.kind = kind
+    sim.sqlite.executemany("INSERT INTO t VALUES (?)", [(number,) for number in range(700)])
+    sim.fail(ROWS_OF_T, None, LEADERSHIP_LOST.but(pages=1))
+    done = on_sim("export", "db", "t")
+    assert (done.code, done.stdout.split().count("1")) == (code, 1)
+
+
+def test_nodes_names_the_leader_that_was_elected_while_it_waited(on_sim, sim, monkeypatch):
+    def dial(address, deadline):
+        if address != N3:
+            return sim.network.dial(address, deadline)
+        sim.clock.elapsed += 1
+        sim.leader = N1  # which has answered already: N3 is known only from its list
+        raise NodeUnreachable("cannot connect: timed out", node=address)
+
+    sim.leader = N3
+    monkeypatch.setattr("dqshell.driver.routing.network.dial", dial)
+    done = on_sim("nodes", "-f", "json")
+    assert (done.code, [row["leader"] for row in json.loads(done.stdout)]) == (0, [True, False, False])
+
+
+def test_nodes_blames_no_firewall_for_a_leader_that_has_stopped(on_sim, sim):
+    sim.leader = N2
+    sim.down.add(N2)
+    done = on_sim("nodes")
+    assert (done.code, done.stderr, "firewall" in done.stderr) == (3, Facts(N2, "stopped", "elect"), False)
+
+
+def test_a_timeout_that_was_given_is_not_cut(on_sim, sim, monkeypatch):
+    serve = simulated._Stream._serve
+
+    def slowly(stream, frame):
+        if frame.type == messages.Cluster.type:
+            stream._coming.append(3)
+        serve(stream, frame)
+
+    sim.members = sim.members[:1]
+    monkeypatch.setattr(simulated._Stream, "_serve", slowly)
+    done = on_sim("leader", "--timeout", "4", "--wait", "0")
+    assert done.code == 0, done.stderr
