@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.cluster.status.health_findings import HealthFindings
-from dqshell.driver import Connection, Session
+from dqshell.driver import Connection, Network, Session
 from dqshell.driver.routing.finding import Finding
 from dqshell.monitoring import watch
 from dqshell.monitoring.examination import Gathered
@@ -183,7 +183,7 @@ def test_a_watch_gathers_again_only_after_some_time_or_a_change(monkeypatch):
     members = Mock(members=[], names={})
     gather = Mock(return_value=Gathered(Scope(), HealthFindings(), members))
     monkeypatch.setattr(watch, "gather", gather)
-    examiner = watch._Examiner(Mock(target=Mock(listed={}, network=Mock(timeout=5.0))))
+    examiner = watch._Examiner(Mock(target=Mock(listed={}, network=Network())))
     cluster = voters(3)
     for _ in range(5):
         examiner.examine(cluster.view, 0.0)
