@@ -11,10 +11,11 @@ from ...system.deadline import Deadline
 from .countdown import Countdown
 from .kept_connections import forget_connections
 from .node import Node, View
-from .probe import WaitRule, ask_nodes, leader_of, look
+from .probe import WaitRule, ask_nodes, leader_of, look, once_led
 from .target import Target
 
 _STEP_TIMEOUT_SECONDS = 2.0  # for a step with one node, while we wait for something
+_VOTER_GRACE_SECONDS = 8.0  # for all steps with a voter after a majority has confirmed the leader
 _NON_VOTER_GRACE_SECONDS = 0.5  # for a stand-by or a spare after all voters have answered
 _LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
 
@@ -125,4 +126,6 @@ def _once_voters_answered(heard: Sequence[Node], waiting: Sequence[Node]) -> flo
     if leader is None:
         return None
     others = [member.address for member in leader.members if member.role != VOTER]
-    return _NON_VOTER_GRACE_SECONDS if all(node.address in others for node in waiting) else None
+    if all(node.address in others for node in waiting):
+        return _NON_VOTER_GRACE_SECONDS
+    return once_led(_VOTER_GRACE_SECONDS)(heard, waiting)

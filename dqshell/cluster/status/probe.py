@@ -30,7 +30,7 @@ from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
 Silence = dict[str, tuple[Error, "Question"]]
 
 # Gets the nodes that have answered, and those that have not. Once the answers suffice, it returns how many more
-# seconds to wait for the rest.
+# seconds to wait for the rest. Later answers can only shorten that.
 WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
 
 _SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
@@ -250,9 +250,9 @@ class _Round:
 
     def _is_over(self) -> bool:
         """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
-        if self._deadline is None and self._wait_rule is not None:
+        if self._wait_rule is not None:
             more = self._wait_rule(self._heard, [question.node for question in self._pending.values()])
-            if more is not None:
+            if more is not None and (self._deadline is None or more < self._deadline.left):
                 self._deadline = Deadline(more)
         return self._time_left() <= 0
 
