@@ -111,8 +111,9 @@ def _below_the_table(view: View, with_releases: bool) -> Iterator[str]:
             yield f"{node.address}: {node.drain_marker}"
         if node.restart_reason:
             yield f"{node.address}: must be restarted: {node.restart_reason}"
-    if view.leader is not None and view.about_silence:  # without a leader, the error says it
-        yield view.about_silence
+    silence = view.absent(node for node in view.nodes if node.role is not None).about_those_not_down()
+    if view.leader is not None and silence:  # without a leader, the error says it
+        yield silence
     if not with_releases:
         return
     for release, addresses in view.releases.items():

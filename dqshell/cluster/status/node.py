@@ -16,7 +16,6 @@ from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
 from ...driver.routing.absent import Absent
 from ...driver.routing.cluster_identity import about_stranger
-from ...driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
 from ...driver.routing.outage import Outage
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader
@@ -185,20 +184,9 @@ class View:
 
     @property
     def unreached_leader(self) -> Node | None:
-        """The node that voters name as their leader, if it does not answer us and no other node claims to lead.
-
-        If no member answers, the word of another address counts: it may be a tunnel to one of them.
-        """
-        if self.leader is not None:
-            return None
-        silent = [node for node in self.nodes if not node.is_online and not node.is_replaced]
-        named = [node for node in silent if self.followers(node) or self._unlisted_follower(node)]
-        return max(named, key=self.followers, default=None)
-
-    def _unlisted_follower(self, leader: Node) -> Node | None:
-        if any(node.is_online and node.role is not None for node in self.nodes):
-            return None
-        return next((node for node in self.nodes if node.is_online and node.named_leader == leader.address), None)
+        """The node that voters name as their leader, if it does not answer us and no other node claims to lead."""
+        address = None if self.leader else self.outage().unreached_leader
+        return next((node for node in self.nodes if node.address == address), None)
 
     @property
     def tunnels_needed(self) -> str:
@@ -235,18 +223,14 @@ class View:
         leader = self.unreached_leader
         return leader is not None and bool(self.absent([leader]).busy)
 
-    @property
-    def about_silence(self) -> str:
-        """The advice for members that may be busy or frozen, or that reject us; "" if there is none."""
-        return self.absent(self._listed).about_those_not_down()
-
     def outage(self, seconds: float = 0.0) -> Outage:
         """The answers, as the advice needs them if no leader is confirmed. `seconds`: for how long nobody has led."""
         strangers = [node for node in self.nodes if node.is_stranger or node.is_replaced]
         return Outage(
-            members=[ServerInfo(member.id, member.address, member.role) for member in self.members()],
+            members=[ServerInfo(node.id or 0, node.address, node.role) for node in self.nodes if node.role is not None],
             lists={node.address: node.members for node in self.nodes if node.is_online},
             errors={node.address: node.error for node in self.nodes if node.error and not node.is_replaced},
+            leaders={node.address: node.named_leader for node in self.nodes if node.is_online},
             strangers={node.address: node.members for node in strangers},
             led=[node.address for node in strangers if node.named_leader],
             seconds=seconds,
@@ -259,15 +243,7 @@ class View:
 
     def out_of_reach(self) -> NoLeader | None:
         """The error that says so, if there is an `unreached_leader`."""
-        leader = self.unreached_leader
-        if leader is None:
-            return None
-        absent = self.absent(self._listed)
-        if unlisted := self._unlisted_follower(leader):
-            message = only_unlisted(unlisted.address, leader.address)
-        else:
-            message = out_of_reach(leader.address, self.followers(leader), len(self.voters), absent)
-        return NoLeader(message, self.report(), self.tunnels_needed or how_to_reach(leader.address, absent))
+        return None if self.leader else self.outage().out_of_reach(self.report())
 
     @property
     def no_members(self) -> str:

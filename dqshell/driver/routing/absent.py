@@ -150,6 +150,25 @@ class Absent:
         """The advice for the unusable and the silent nodes, in whole sentences; "" if there is none."""
         return f"{self.about_answers()} {self.about_silence()}".strip()
 
+    def about_leader(self, leader: str) -> tuple[str, str]:
+        """What is wrong with one of them that others name as their leader, to follow "but"; and what helps."""
+        if leader in self.unusable:
+            return "rejects this machine" if leader in self.rejecting else "cannot be asked", self.about_answers()
+        if leader in self.accepting:
+            return "does not answer", self.about_silence()
+        other_ways = "use a tunnel (--via), or run dqshell on one of the nodes"
+        doubt = " It may also be busy or frozen." if leader in self.silent else ""
+        advice = (
+            f"Check the route and the firewall from here to {leader}, {other_ways}. If it has only just failed, the "
+            f"others notice that within seconds.{doubt}"
+        )
+        if leader in self.stopped:
+            advice = (
+                f"{leader} takes no connections. If it has just stopped, the others elect a new leader within "
+                f"seconds. If they keep naming it, {other_ways}."
+            )
+        return "this machine cannot reach it", advice
+
     def how_to_get_back(self, faulty: Collection[str]) -> str:
         """The advice for all of them, without a capital and a full stop. `faulty` nodes cannot simply be started."""
         if self.rejecting:

@@ -3,17 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from ...errors import Error, NoLeader
 from ...wire.messages import SPARE, VOTER, Server, ServerInfo
 from ..transport.via import Via
 from .cluster_identity import about_stranger
-
-if TYPE_CHECKING:
-    from .absent import Absent
-    from .known_cluster import Census
-    from .outage import Outage
+from .known_cluster import Census
 
 
 class Verdict:
@@ -72,12 +67,13 @@ def failed_search(
     answers = {address: verdict for address, verdict in verdicts.items() if verdict and verdict.answered}
     errors = {address: one.error if one else None for address, one in verdicts.items() if address not in answers}
     # A voter lists its members. If the node at its address lists none, it is a different node.
-    own = [address for address in answers if address in census.own or not _is_voter(address, members)]
-    lists = {address: census.own.get(address, []) for address in own if address not in census.strangers}
-    outage = Outage(members, lists, errors, census.strangers, census.in_other_clusters, seconds, via)
+    blank = {member.address for member in members if member.role == VOTER}.difference(census.own)
+    lists = {address: census.own.get(address, []) for address in answers if address not in {*blank, *census.strangers}}
+    leaders = {address: verdict.leader.address for address, verdict in answers.items() if verdict.leader}
+    outage = Outage(members, lists, errors, leaders, census.strangers, census.in_other_clusters, seconds, via)
 
     report = [str(verdict or f"{address}: has not answered so far") for address, verdict in verdicts.items()]
-    if error := _out_of_reach(outage, answers, report):
+    if error := outage.out_of_reach(report):
         return error
     voters, present = len(outage.voters), len(outage.present)
     if not voters:
@@ -87,24 +83,6 @@ def failed_search(
     else:
         tally = f"{voters - present} of {voters} voters unreachable: no majority"
     return NoLeader(f"{headline}: {tally}", report, advice_without_leader(outage))
-
-
-def _out_of_reach(outage: Outage, answers: Mapping[str, Verdict], report: Sequence[str]) -> NoLeader | None:
-    """The error for a leader that others name, but that does not answer us; None if there is none."""
-    members = [member.address for member in outage.members]
-    leaders = {address: verdict.leader.address for address, verdict in answers.items() if verdict.leader}
-    unreached = {address: leader for address, leader in leaders.items() if leader and leader not in answers}
-    named_by_voters = [leader for address, leader in unreached.items() if address in outage.voters]
-    absent = outage.absent(outage.errors)
-    if named_by_voters:
-        leader = max(named_by_voters, key=named_by_voters.count)
-        message = out_of_reach(leader, named_by_voters.count(leader), len(outage.voters), absent)
-    elif unreached and leaders.keys().isdisjoint(members):
-        address, leader = next(iter(unreached.items()))
-        message = only_unlisted(address, leader)
-    else:
-        return None
-    return NoLeader(message, report, outage.via.advice(members, leaders) or how_to_reach(leader, absent))
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
@@ -118,41 +96,3 @@ def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
         return roles.count(VOTER), -roles.count(SPARE)
 
     return max(sorted(lists), key=credit, default=None)
-
-
-def _is_voter(address: str, members: Sequence[ServerInfo]) -> bool:
-    return any(member.address == address and member.role == VOTER for member in members)
-
-
-def out_of_reach(leader: str, naming: int, voters: int, absent: Absent) -> str:
-    """Say that so many voters name a leader that does not answer us."""
-    if leader in absent.rejecting:
-        return f"{leader} leads according to {naming} of {voters} voters, but rejects this machine"
-    if leader in absent.unusable:
-        return f"{leader} leads according to {naming} of {voters} voters, but cannot be asked"
-    if leader in absent.accepting:
-        return f"{leader} leads according to {naming} of {voters} voters, but does not answer"
-    return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
-
-
-def only_unlisted(address: str, leader: str) -> str:
-    """Say that no member answers us, but an address that is none of theirs does, as the end of a tunnel would."""
-    return f"{address} says that {leader} leads, but this machine reaches no member at its own address"
-
-
-def how_to_reach(leader: str, absent: Absent) -> str:
-    """Advice for a leader that does not answer us."""
-    if leader in absent.unusable:
-        return absent.about_answers()
-    if leader in absent.accepting:
-        return absent.about_silence()
-    if leader in absent.stopped:
-        return (
-            f"{leader} takes no connections. If it has just stopped, the others elect a new leader within seconds. If "
-            "they keep naming it, use a tunnel (--via), or run dqshell on one of the nodes."
-        )
-    doubt = " It may also be busy or frozen." if leader in absent.silent else ""
-    return (
-        f"Check the route and the firewall from here to {leader}, use a tunnel (--via), or run dqshell on one of the "
-        f"nodes. If it has only just failed, the others notice that within seconds.{doubt}"
-    )

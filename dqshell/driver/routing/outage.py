@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ...errors import Error, Unavailable
+from ...errors import Error, NoLeader, Unavailable
 from ...system.shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed, plural
@@ -26,6 +26,7 @@ class Outage:
     members    the list that is believed; empty if none is known
     lists      of the nodes that answer; empty for one without data
     errors     of the nodes that do not; None if one is still being asked
+    leaders    whom the nodes that answer name as their leader
     strangers  the lists of other nodes than those that were expected at their addresses
     led        those of the strangers that have a leader
     seconds    for how long at least nobody has led
@@ -34,6 +35,7 @@ class Outage:
     members: Sequence[ServerInfo]
     lists: Lists
     errors: Mapping[str, Error | None]
+    leaders: Mapping[str, str | None] = field(default_factory=dict)
     strangers: Lists = field(default_factory=dict)
     led: Collection[str] = ()
     seconds: float = 0.0
@@ -59,6 +61,29 @@ class Outage:
         """Whether a node runs that has the cluster's data, or may have it."""
         has_data = any(self.lists.get(member.address) and member.role != SPARE for member in self.members)
         return has_data or bool(self.absent(self.errors).rejecting)
+
+    @property
+    def unreached_leader(self) -> str | None:
+        """The node that most voters name as their leader, if it does not answer us.
+
+        If no member answers, the word of another address counts: it may be a tunnel to one of them.
+        """
+        a_member_answers = any(member.address in self.leaders for member in self.members)
+        named = [self.leaders.get(address) for address in (self.voters if a_member_answers else self.leaders)]
+        return max((leader for leader in named if leader in self.errors), key=named.count, default=None)
+
+    def out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
+        """The error that says so, if there is an `unreached_leader`. `report`: a line for each node."""
+        leader = self.unreached_leader
+        if leader is None:
+            return None
+        state, advice = self.absent(self.errors).about_leader(leader)
+        followers = [address for address, named in self.leaders.items() if named == leader]
+        message = f"{followers[0]} says that {leader} leads, but this machine reaches no member at its own address"
+        if votes := len(set(followers).intersection(self.voters)):
+            message = f"{leader} leads according to {votes} of {len(self.voters)} voters, but {state}"
+        tunnels = self.via.advice([member.address for member in self.members], self.leaders)
+        return NoLeader(message, report, tunnels or advice)
 
     def conflicts(self) -> list[Finding]:
         """A finding if there may be two clusters."""
