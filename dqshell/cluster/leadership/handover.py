@@ -180,6 +180,10 @@ def _wait_until_it_leads(
             return gap
         if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED_AFTER_SECONDS and not is_denied:
             raise _went_elsewhere(plan, leader, gap)
+        # If the old leader has died over the request, an ordinary election follows.
+        is_electing = view.leader is None and view.majority_answers and not is_denied
+        if is_electing and end.has_passed:
+            end = deadline
         if not end.pause(_POLL_SECONDS):
             raise _did_not_arrive(plan, view, target.patience, refusal)
 

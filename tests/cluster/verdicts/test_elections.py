@@ -16,6 +16,7 @@ from tests.cli.program import within
 from tests.cluster.approval import worlds
 from tests.cluster.approval.conftest import own_state, simulated
 from tests.cluster.approval.person import answer_yes
+from tests.driver.simulated import LEADERSHIP_LOST
 from tests.facts import Facts
 
 __all__ = ["own_state", "simulated"]
@@ -121,3 +122,15 @@ def test_a_transfer_is_not_applied_if_the_node_leads_no_longer(simulated):
     simulated.before_request = lambda _: simulated.sim.depose(0)
     talk = answer_yes(simulated, "transfer C --yes --expect-leader A")
     assert (talk.code, simulated.leader()) == (4, "B"), talk
+
+
+def test_a_transfer_waits_for_the_election_if_the_leader_dies_over_the_request(simulated, monkeypatch):
+    def die(*_):
+        simulated.sim.depose()
+        simulated.kill("A")
+        return LEADERSHIP_LOST.answer
+
+    monkeypatch.setattr(worlds._Administered, "_administer", die)
+    monkeypatch.setattr("dqshell.cluster.leadership.handover._POLL_SECONDS", 0.5)
+    talk = answer_yes(simulated, "transfer B --yes --expect-leader A")
+    assert (talk.code, simulated.leader()) == (0, "B"), talk
