@@ -81,7 +81,8 @@ def _returning() -> Iterator[None]:
 class Switch:
     """Machines with these IPv4 addresses, all of one /24 network. Faults add up until `heal`. A context manager."""
 
-    def __init__(self, hosts: Iterable[str]) -> None:
+    def __init__(self, hosts: Iterable[str], slow_rate: int = SLOW) -> None:
+        self._slow_rate = slow_rate
         self.machines: dict[str, Namespace] = {}
         self._own = Namespace()
         try:
@@ -104,7 +105,7 @@ class Switch:
             # Only packets that a rule puts into the class 1:1 are slow.
             queues += [
                 f"qdisc add dev {port} root handle 1: htb",
-                f"class add dev {port} parent 1: classid 1:1 htb rate {SLOW}bps quantum 1514",
+                f"class add dev {port} parent 1: classid 1:1 htb rate {self._slow_rate}bps quantum 1514",
                 f"qdisc add dev {port} parent 1:1 pfifo limit 10",
             ]
         self._own.run("ip", "-batch", "-", lines=links)
@@ -136,7 +137,7 @@ class Switch:
         self.rule(f"{_between(source, target)} tcp dport {port} drop")
 
     def slow(self, source: str, target: str) -> None:
-        """Limit what `source` sends to `target` to SLOW bytes a second."""
+        """Limit what `source` sends to `target` to `slow_rate` bytes a second."""
         self.rule(f"{_between(source, target)} meta priority set 1:1")
 
     def drop_large(self, source: str, target: str) -> None:

@@ -147,10 +147,8 @@ class GoCluster(NamedTuple):
 @pytest.fixture(scope="session")
 def go_node(tmp_path_factory: pytest.TempPathFactory) -> GoNode:
     """What runs a node of go-dqlite's app."""
-    if shutil.which("go") is None or not GO_DQLITE.is_dir():
-        pytest.skip("golang-go and golang-github-canonical-go-dqlite-dev are not installed (./dev peers)")
     home = tmp_path_factory.mktemp("go")
-    return GoNode(_build(home), make(home, "cluster", "DNS:cluster"))
+    return GoNode(build_go_node(home), make(home, "cluster", "DNS:cluster"))
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -163,16 +161,17 @@ def _one_program_of_go_dqlite_at_a_time(request: pytest.FixtureRequest) -> Itera
 
 
 class GoNode(NamedTuple):
-    """The program, and the pair that all nodes have."""
+    """The program, the pair that all nodes have, and the words that run it on another libdqlite."""
 
     program: str
     pair: Pair
+    launcher: Sequence[str] = ()
 
     def start(self, home: Path, address: str, join: Sequence[str] = ()) -> subprocess.Popen[bytes]:
         """Start a node with its data in `home`, which may be new, and wait until it is ready."""
         home.mkdir(exist_ok=True)
         log = home.with_suffix(".log")
-        process = start_process([self.program, str(home), address, *self.pair, *join], log)
+        process = start_process([*self.launcher, self.program, str(home), address, *self.pair, *join], log)
         deadline = time.monotonic() + 60
         while "ready" not in log.read_text():
             if process.poll() is not None or time.monotonic() > deadline:
@@ -200,7 +199,9 @@ def go_cluster(go_node: GoNode, tmp_path_factory: pytest.TempPathFactory) -> Ite
         yield GoCluster(home / "node0", addresses, go_node.pair)
 
 
-def _build(home: Path) -> str:
+def build_go_node(home: Path) -> str:
+    if shutil.which("go") is None or not GO_DQLITE.is_dir():
+        pytest.skip("golang-go and golang-github-canonical-go-dqlite-dev are not installed (./dev peers)")
     program = str(home / "node")
     env = {**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "CGO_LDFLAGS_ALLOW": "-Wl,-z,now"}
     _succeed(["go", "build", "-o", program, str(HERE / "node.go")], env | {"HOME": _REAL_HOME}, seconds=_BUILD_SECONDS)

@@ -1,0 +1,94 @@
+"""Failovers and rolling restarts on a cluster as people run it, with the default options of dqshell."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shlex
+import shutil
+import sys
+import time
+from collections import Counter
+from functools import partial
+from itertools import cycle, islice
+from pathlib import Path
+from random import Random, randrange
+from tempfile import TemporaryDirectory
+from textwrap import indent
+from typing import TYPE_CHECKING
+
+from tests.cli.program import command
+from tests.partitions.switch import obstacle
+from tests.soak.production import failover, rolling_restart
+from tests.soak.production.cluster import FAULTS, Cluster, production_cluster
+from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, VERDICTS, Finding, User
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    Scene = Callable[[User], tuple[str, list[Finding]]]
+
+
+def play(scenes: Sequence[Scene], program: Sequence[str], launcher: Sequence[str]) -> Iterator[Finding]:
+    """Play the scenes on one cluster. Prints a line for each, and the output of each run that was not right."""
+    with production_cluster(launcher) as cluster:
+        for number, scene in enumerate(scenes, 1):
+            cluster.mend()
+            with TemporaryDirectory(dir=cluster.home) as home:
+                story, findings = scene(User(program, cluster, Path(home)))
+            print(f"{number}/{len(scenes)} {story}", flush=True)
+            for finding in (*findings, _aftermath(cluster)):
+                if finding.verdict != RIGHT:
+                    print(indent(str(finding), "    "), end="\n\n", flush=True)
+                yield finding
+
+
+def _aftermath(cluster: Cluster) -> Finding:
+    subject = "the cluster afterwards"
+    for address, process in cluster.processes.items():
+        if address not in cluster.down and process.poll() is not None:
+            return Finding(subject, NEEDLESS, cluster.last_words(address))
+    if lost := set(cluster.confirmed) - set(cluster.tags()):
+        return Finding(subject, LIE, f"{len(lost)} confirmed writes are lost")
+    return Finding(subject, RIGHT)
+
+
+def table(findings: Sequence[Finding]) -> str:
+    counts = Counter((finding.subject, finding.verdict) for finding in findings)
+    rows = [["", *VERDICTS]]
+    for subject in sorted({finding.subject for finding in findings}, key=str.lower):
+        cells = [str(counts[subject, verdict] or "-") for verdict in VERDICTS]
+        rows.append([subject, *cells])
+    return "\n".join("{:22}{:>7}{:>9}{:>10}{:>13}{:>5}".format(*row) for row in rows)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="./dev soak --production", description=__doc__)
+    parser.add_argument("--failovers", type=int, default=30, metavar="N", help="kill, SIGTERM and freeze in turn (30)")
+    parser.add_argument("--restarts", type=int, default=10, metavar="N", help="the last has a slow link (10)")
+    parser.add_argument("--seed", type=int, default=randrange(10**6), help="fixes when each command begins")
+    parser.add_argument("--program", metavar="PATH", help="another dqshell than that of this checkout")
+    options = parser.parse_args()
+    if reason := obstacle():
+        parser.error(reason)
+    if options.program and not shutil.which(options.program):
+        parser.error(f"{options.program} is no program")
+    program = [os.path.abspath(shutil.which(options.program))] if options.program else command()
+
+    random, faults = Random(options.seed), islice(cycle(FAULTS), options.failovers)
+    scenes = [partial(failover.play, fault=fault, random=random) for fault in faults]
+    scenes += [partial(rolling_restart.play, is_slow=left == 1) for left in range(options.restarts, 0, -1)]
+    print(f"seed {options.seed}: {shlex.join(program)}", flush=True)
+    findings: list[Finding] = []
+    begun = time.monotonic()
+    try:
+        findings.extend(play(scenes, program, shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))))
+    finally:  # also after Ctrl-C, or the loss of the cluster
+        print(table(findings))
+    failures = sum(finding.is_failure for finding in findings)
+    print(f"{failures} failures in {time.monotonic() - begun:.0f} s, with the seed {options.seed}")
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
