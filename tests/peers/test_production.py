@@ -20,4 +20,4 @@ def test_commands_with_default_options_ride_through_a_failover() -> None:
         pytest.skip(reason)
     scene = partial(failover.play, fault="kill", random=Random(1), is_lenient=True)
     findings = list(campaign.play([scene], command(), launcher_of("forky")))
-    assert [str(finding) for finding in findings if finding.is_failure] == []
+    assert [(finding.subject, finding.reason) for finding in findings if finding.is_failure] == []

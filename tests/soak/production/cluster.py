@@ -60,7 +60,7 @@ class Cluster:
 
     down        the nodes that were stopped or frozen on purpose
     confirmed   the tags of the writers' rows in `events`, in the order of their commits
-    waits       for each of these, when its writer first tried, and when it succeeded
+    waits       for each of these, when its writer's previous commit ended, and when this one did
     """
 
     tls = True
@@ -174,7 +174,8 @@ class Cluster:
         random, since = Random(), time.monotonic()
         while not ended.wait(0.05):
             with suppress(Failure, OSError), self._connect_to_leader(timeout=3.0) as client:
-                while not ended.wait(0.02):
+                # The pause is the same after "locked": quicker retries would starve others on a busy machine.
+                while not ended.wait(random.uniform(0.0, 0.28)):
                     try:
                         client.execute("BEGIN IMMEDIATE")
                     except Failure as failure:
@@ -187,5 +188,4 @@ class Cluster:
                     client.execute("COMMIT")
                     self.confirmed.append(tag)
                     self.waits.append((since, time.monotonic()))
-                    ended.wait(random.uniform(0.0, 0.25))
                     since = time.monotonic()

@@ -79,7 +79,7 @@ def _commands(wanted: dict[str, list[str]], home: Path) -> dict[str, tuple[list[
         return "\n".join(f"INSERT INTO events (tag) VALUES ('{tag}');" for tag in wanted[name])
 
     def session(name: str) -> str:
-        opening = f"SELECT count(*) FROM marker;\n.system sh pause.sh {name}"
+        opening = f"INSERT INTO events (tag) VALUES (hex(randomblob(16)));\n.system sh pause.sh {name}"
         return f"{opening}\nBEGIN IMMEDIATE;\n{inserts(name)}\n.system sleep 0.2\nCOMMIT;"
 
     (home / "import.csv").write_text("\n".join(["tag", *wanted["import"], ""]))
@@ -126,7 +126,10 @@ class Referee:
             return Finding(name, RIGHT)
         if excuse := self._excuse(run):
             return Finding(name, EXCUSED, excuse, run)
-        return Finding(name, NEEDLESS, f"it ended {run.ended - self.elected:+.1f} s from the end of the election", run)
+        when = f"it ended {run.ended - self.elected:.1f} s after the election"
+        return Finding(
+            name, NEEDLESS, f"{when}; since then, bare writers waited at most {self.longest_wait:.1f} s", run
+        )
 
     def _excuse(self, run: Run) -> str:
         if not self.is_stable and run.code in (_NO_LEADER, _NOT_APPLIED, _UNKNOWN, _DEGRADED):

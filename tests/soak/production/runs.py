@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from tests.cli.program import surroundings
+from tests.cli.program import command, surroundings
 from tests.soak.production.cluster import HOSTS, Cluster
 
 if TYPE_CHECKING:
@@ -62,7 +62,9 @@ class User:
 
     def run(self, *words: str, stdin: str = "", seconds: float = 120.0) -> Run:
         variables = surroundings(HOME=str(self.home))
-        del variables["PYTHONPATH"], variables["DQSHELL_CREATE"]  # another program must not import this checkout
+        del variables["DQSHELL_CREATE"]
+        if self.program != command():
+            del variables["PYTHONPATH"]  # or it would import this checkout
         line = [*self.program, "-s", ",".join(HOSTS), "-c", self.cluster.cert, "-k", self.cluster.key, *words]
         begun = time.monotonic()
         try:
