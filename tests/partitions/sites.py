@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from contextlib import AbstractContextManager
 
-_NETWORK = "198.18.0"  # reserved for tests (RFC 2544)
+NETWORK = "198.18.0"  # reserved for tests (RFC 2544)
 PORT = 9001
-CLIENT = f"{_NETWORK}.100"
-REFEREE = f"{_NETWORK}.101"  # a machine that no fault touches
+CLIENT = f"{NETWORK}.100"
+REFEREE = f"{NETWORK}.101"  # a machine that no fault touches
 
 LATENCY_MS = 100  # elections after 1.5 s
 
@@ -184,7 +184,7 @@ def running_site(
     with ExitStack() as stack:
         stack.callback(processes.Janitor(directory).dismiss)
         nodes = [
-            SandboxNode(number, number, f"{_NETWORK}.{number}:{PORT}", os.path.join(directory, f"node{number}"))
+            SandboxNode(number, number, f"{NETWORK}.{number}:{PORT}", os.path.join(directory, f"node{number}"))
             for number in range(1, voters + spares + 1)
         ]
         site = Site(directory, nodes, latency_ms, shlex.split(os.environ.get(LAUNCHER_VARIABLE, "")), tls)

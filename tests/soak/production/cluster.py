@@ -15,6 +15,7 @@ from tests.aftermath.check import place_in_memory
 from tests.aftermath.client import BUSY, VOTER, Client, Failure, Row
 from tests.certificates import make
 from tests.driver.nodes import wait_until
+from tests.partitions.sites import CLIENT, NETWORK, PORT
 from tests.partitions.switch import Switch
 from tests.peers.conftest import GoNode, build_go_node
 from tests.twin.application import in_background
@@ -26,11 +27,10 @@ if TYPE_CHECKING:
 
 DATABASE = "app"
 STOCK_ROWS = 50_000  # of 1 KB each
-HOSTS = {f"198.18.0.{number}:28600": f"198.18.0.{number}" for number in (1, 2, 3)}  # by the address of their node
+HOSTS = {f"{NETWORK}.{number}:{PORT}": f"{NETWORK}.{number}" for number in (1, 2, 3)}  # by the address of their node
 FAULTS = {"kill": signal.SIGKILL, "SIGTERM": signal.SIGTERM, "freeze": signal.SIGSTOP}
 PATIENCE_SECONDS = 120.0
 
-_CLIENT = "198.18.0.100"
 _SLOW_BYTES_A_SECOND = 1_500_000
 
 
@@ -41,10 +41,10 @@ def production_cluster(launcher: Sequence[str]) -> Iterator[Cluster]:
         programs = Path(stack.enter_context(TemporaryDirectory()))  # a file system in memory may not run them
         home = Path(stack.enter_context(TemporaryDirectory(prefix="dqshell-production-", dir=place_in_memory())))
         pair = make(home, "cluster", "DNS:cluster", *(f"IP:{host}" for host in HOSTS.values()))
-        switch = stack.enter_context(Switch([*HOSTS.values(), _CLIENT], slow_rate=_SLOW_BYTES_A_SECOND))
+        switch = stack.enter_context(Switch([*HOSTS.values(), CLIENT], slow_rate=_SLOW_BYTES_A_SECOND))
         for machine in switch.machines.values():  # larger packets cost far less CPU
             machine.run("ip", "-batch", "-", lines=["link set eth0 gso_max_segs 20"])
-        stack.enter_context(switch.machines[_CLIENT].entered())
+        stack.enter_context(switch.machines[CLIENT].entered())
         cluster = Cluster(home, GoNode(build_go_node(programs), pair, launcher), switch)
         stack.callback(cluster.kill_all)
         for address in HOSTS:
