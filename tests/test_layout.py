@@ -277,6 +277,7 @@ def test_only_known_modules_stop_a_look_before_all_nodes_have_answered() -> None
     """After such a look, healthy nodes seem to be offline. Use a function of cluster/status/lookup.py instead."""
     early = [one for one in imports(ROOT) if one.name in ("once_led", "once_heard")]
     assert {one.importer.removeprefix(f"{PACKAGE}.") for one in early} <= {
+        "cluster.status.observer",  # it gives the other voters 8 s more
         "cluster.status.lookup",
         "cluster.leadership.handover",  # it asks only who leads
         "sandbox.local",  # the processes tell it which nodes run

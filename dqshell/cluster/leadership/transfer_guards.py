@@ -60,10 +60,10 @@ def database_to_lock(view: View, network: Network, policy: Policy) -> str:
 
 
 def report_choice_of_database(view: View, network: Network, policy: Policy, listener: Listener) -> None:
-    """Say whose writers a transfer will wait for, if several databases are known. On 1.18.2, it waits for all."""
+    """Say whose writers a transfer will wait for, if it must choose among databases. On 1.18.2, it waits for all."""
     assert view.leader is not None
     chosen = database_to_lock(view, network, policy)
-    if not chosen:
+    if chosen in ("", policy.database):
         return
     if len(all_known_databases(view, network, policy)) > 1 and not must_not_lead_again(view.leader.address, network):
         listener.notice(f"only a write in {chosen!r} gets time to finish; DQSHELL_DATABASE chooses another database")
