@@ -43,6 +43,7 @@ from .transaction import RUN_AGAIN, Transaction
 _log = Logger(__name__)
 
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.005, 0.1  # seconds between two attempts
+_LOCKED_PAUSE_SECONDS = 0.01  # among eager writers, the lock is free only for moments
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:
@@ -122,6 +123,8 @@ class Retries:
         elif not isinstance(error, Busy):
             self._begun += sent - self._locked_since
             self._locked_since = None
+        if isinstance(error, Busy):  # an attempt that is costly is repeated less often
+            self._pause = min(self._pause, max(_LOCKED_PAUSE_SECONDS, clock.monotonic() - sent))
 
     def allow(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
         """Whether another attempt is safe after this error, which was counted, and there is time for it."""

@@ -382,18 +382,22 @@ def test_the_rows_of_an_earlier_statement_are_not_taken_for_the_remains_of_a_fai
 # Another writer.
 
 
-def test_a_write_waits_for_another_writer_with_growing_pauses(sim):
+@pytest.mark.parametrize(("cost", "pauses"), [(0, [0.01] * 5), (0.5, [0.02, 0.04, 0.08, 0.1, 0.1])])
+def test_a_write_waits_for_another_writer_with_short_pauses_unless_it_is_costly(sim, cost, pauses):
+    def take_time():
+        sim.clock.elapsed += cost
+
     session = sim.session()
-    sim.fail(INSERT, *[BUSY] * 7)
+    sim.fail(INSERT, *[BUSY.but(then=take_time)] * 7)
     session.run(INSERT)
-    assert (sim.rows, sim.clock.pauses) == ([1], [0.005, 0.01, 0.02, 0.04, 0.08, 0.1, 0.1])
+    assert (sim.rows, sim.clock.pauses) == ([1], [0.005, 0.01, *pauses])
     assert (any(sim.told.waits), sim.told.waits[-1], sim.told.notices) == (True, "", [])
 
 
 @pytest.mark.parametrize("was_locked_before", [False, True])
 def test_the_busy_timeout_begins_anew_after_an_election(sim, was_locked_before):
     session = sim.session()
-    four_seconds = [BUSY] * 44
+    four_seconds = [BUSY] * 400
     sim.fail(INSERT, *four_seconds * was_locked_before, NOT_LEADER.but(deposes=False, then=sim.depose), *four_seconds)
     session.run(INSERT)
     assert sim.rows == [1]
