@@ -91,15 +91,16 @@ def test_servers_of_two_clusters_are_a_problem_and_are_not_changed(
     other = fresh_cluster(1).addresses[0]
     leader = cluster.addresses[leader_of(cluster) - 1]
     servers = ",".join([*cluster.addresses, other])
+    both = " and ".join(sorted([leader, other]))
     done = within("-s", servers, "health", "-q", "--require-leader")
     assert (done.stdout, done.code) == (
-        f"{WELL.replace('green', 'degraded')}; {leader} and {other} each lead a separate cluster\n",
+        f"{WELL.replace('green', 'degraded')}; {both} each lead a separate cluster\n",
         6,
     )
     for words in ["transfer"], ["drain", leader], ["undrain", leader], ["remove", other]:
         done = within("-s", servers, *words, "--yes")
         assert (done.stdout, done.code) == ("", 7)
-        assert f"not done: {leader} and {other} each lead a separate cluster" in done.stderr
+        assert f"not done: {both} each lead a separate cluster" in done.stderr
 
 
 @pytest.mark.timing

@@ -63,10 +63,12 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
     """Say whose writers a transfer will wait for, if it must choose among databases. On 1.18.2, it waits for all."""
     assert view.leader is not None
     chosen = database_to_lock(view, network, policy)
+    if policy.database and not known_databases(view, network, policy) and all_known_databases(view, network, policy):
+        listener.notice(f"no write gets time to finish, because the database {policy.database!r} was not found")
     if chosen in ("", policy.database):
         return
     if len(all_known_databases(view, network, policy)) > 1 and not must_not_lead_again(view.leader.address, network):
-        listener.notice(f"only a write in {chosen!r} gets time to finish; DQSHELL_DATABASE chooses another database")
+        listener.notice(f"only a write in {chosen!r} gets time to finish; set DQSHELL_DATABASE to choose another")
 
 
 @contextmanager

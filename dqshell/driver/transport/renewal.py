@@ -54,8 +54,8 @@ class Renewing:
         try:
             return used(address, deadline)
         except NodeUnreachable as error:
-            if isinstance(error.__cause__, Answered):
-                self._renew()
+            if isinstance(error.__cause__, Answered) and (advice := self._renew()):
+                raise error.amended(advice=advice) from error.__cause__
             if self._dial is used:
                 raise
         return self._dial(address, deadline)
@@ -63,15 +63,16 @@ class Renewing:
     def _version_of_files(self) -> int:
         return hash(tuple(map(text_of, self._files.values())))
 
-    def _renew(self) -> None:
+    def _renew(self) -> str:
+        """Returns the advice if the new files are unusable; otherwise ""."""
         self._client.was_rejected = False
         try:
             if (version := self._version_of_files()) == self._version:
-                return
+                return ""
             # Nobody is asked for a passphrase, because this may run in the background.
             self._client = self._new_client(self._tls, lambda _: self._client.passphrase)
-        except (ConfigurationError, OSError):  # for example, the key is not replaced yet
-            _log.info("the files of the certificates have changed, but cannot be used")
-            return
+        except (ConfigurationError, OSError) as error:  # for example, the key is not replaced yet
+            return f"The files of the certificates have changed, but cannot be used: {error}"
         self._dial, self._version = self._dial_with(self._client), version
         _log.info("read the certificates again")
+        return ""

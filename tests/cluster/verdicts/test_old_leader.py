@@ -216,7 +216,7 @@ def test_a_leader_that_falls_silent_when_it_hands_over_is_reported(scene, words,
 @pytest.mark.parametrize("words", [["transfer"], ["drain", N1], ["health", "--prove"]])
 @pytest.mark.parametrize(
     ("known", "configured", "named"),
-    [(["db"], "", []), (["db", "other"], "", ["other"]), (["db", "other"], "db", [])],
+    [(["db"], "", []), (["db", "other"], "", ["other"]), (["db", "other"], "db", []), (["db"], "missing", ["missing"])],
 )
 def test_a_transfer_says_once_which_of_several_databases_it_waits_for(scene, words, known, configured, named):
     scene.know(*known)

@@ -63,7 +63,9 @@ def test_a_rejection_by_https_counts(files, shared, other):
 def test_half_a_renewal_leaves_the_old_pair_in_use(files, shared, other):
     dial = dialer("tls", Tls(*files))
     shutil.copy(other.cert, files.cert)
-    assert not reaches(dial, over_tls(other))
+    with listener(over_tls(other)) as address, pytest.raises(NodeUnreachable) as caught:
+        Network(LIMIT, dial).connect(address)
+    assert "cannot be used" in caught.value.advice
     assert reaches(dial, over_tls(shared))
     install(other)
     assert reaches(dial, over_tls(other))
