@@ -60,7 +60,7 @@ class Cluster:
 
     down        the nodes that were stopped or frozen on purpose
     confirmed   the tags of the writers' rows in `events`, in the order of their commits
-    waits       for each of these, when its writer's previous commit ended, and when this one did
+    waits       for each of these, when its writer began to try, and when the commit ended
     """
 
     tls = True
@@ -174,8 +174,7 @@ class Cluster:
         random, since = Random(), time.monotonic()
         while not ended.wait(0.05):
             with suppress(Failure, OSError), self._connect_to_leader(timeout=3.0) as client:
-                # The pause is the same after "locked": quicker retries would starve others on a busy machine.
-                while not ended.wait(random.uniform(0.0, 0.28)):
+                while not ended.wait(0.02):
                     try:
                         client.execute("BEGIN IMMEDIATE")
                     except Failure as failure:
@@ -188,4 +187,5 @@ class Cluster:
                     client.execute("COMMIT")
                     self.confirmed.append(tag)
                     self.waits.append((since, time.monotonic()))
+                    ended.wait(random.uniform(0.0, 0.24))
                     since = time.monotonic()
