@@ -118,7 +118,7 @@ def test_the_keys_may_be_saved_elsewhere(incus: Incus) -> None:
     lose_all_but(incus, host, archive_by_timer(incus, host, with_keys=False))
     for step in recover(incus, host):
         assert "within seconds" not in step
-        if step.startswith("Make sure"):
+        if "has the member's former" in step:
             assert step == Facts("server.key", "cluster.key", "/var/lib/incus")
             host.run("base64 -d | sudo tar -x -C /var/lib/incus", stdin=keys)
         elif not step.startswith("Find"):
@@ -131,7 +131,7 @@ def test_without_the_keys_the_archive_serves_as_a_backup(rack: Rack) -> None:
     host = old.hosts[0]
     old.check()
     lose_all_but(old, host, archive_by_timer(old, host, with_keys=False))
-    follow(old, host, recover(old, host)[0].replace("FILE", "lxd.db"))
+    follow(old, host, recover(old, host)[1].replace("FILE", "lxd.db"))
     Lxd(old.hosts)  # a new cluster, which must get what the old one has acknowledged
     host.run("sudo dqshell -C lxd restore --force --yes lxd.db db.bin")
     check_after_a_reboot(old)
