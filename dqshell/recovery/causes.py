@@ -62,12 +62,8 @@ def causes(
     if address and is_removed:
         join = _ending_with(application.add_command())
         step = f"Do not start it with this data. Move that aside, and let it join as a new member{join}"
-        yield Finding(
-            f"{subject} is not a member any more",
-            f"{doubt_about_leader(view)} {step}".lstrip(),
-            address,
-            Fact.WRONGLY_LISTED,
-        )
+        step = f"{doubt_about_leader(view)} {step}".lstrip()
+        yield Finding(f"{subject} is not a member any more", step, address, Fact.WRONGLY_LISTED)
         return
     faults = [
         *_address_faults(inspection, application, view, address),

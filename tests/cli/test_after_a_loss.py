@@ -293,6 +293,7 @@ def test_a_drained_voter_that_stays_off_is_named_and_removed(
     for options, step in ((), f"dqshell undrain {node.address}"), (("--directory", node.home), "Start it"):
         said = run(cluster, "health", *options).stdout
         assert (said, "remove" in said) == (Facts(drained, step), False)
+    assert run(cluster, "health", "-f", "list").stdout.splitlines() == [Facts(drained, "undrain")]
     monkeypatch.setattr("dqshell.cluster.maintenance.rolling.unfinished._MAX_REBOOT_SECONDS", 0)
     said = run(cluster, "health").stdout
     assert said == Facts(drained, "gone for good")

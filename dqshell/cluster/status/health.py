@@ -94,12 +94,11 @@ class Health:
 
     @property
     def problems(self) -> list[str]:
-        """Each with its step, but for that of an absent node: a probe repeats it during every reboot."""
-        return [problem.text if problem.fact is Fact.ABSENT else str(problem) for problem in self._problems]
+        return list(map(_for_programs, self._problems))
 
     @property
     def warnings(self) -> list[str]:
-        return list(map(str, self._warnings))
+        return list(map(_for_programs, self._warnings))
 
     @property
     def hint(self) -> str:
@@ -146,6 +145,13 @@ class Health:
             line += f" (and {len(others)} more)"
             line += "".join(f"; {address} must be restarted" for address in self._to_restart)
         return line
+
+
+def _for_programs(finding: Finding) -> str:
+    """A hint joins its finding on one line. That for an absent node is left out, as a probe sees many reboots."""
+    if finding.fact in (Fact.CONFLICT, Fact.DRAINED):
+        return str(finding).replace("\n  ", " ")
+    return finding.text if finding.fact is Fact.ABSENT else str(finding)
 
 
 # The numbers.
@@ -263,7 +269,7 @@ def _how_to_get_a_third(view: View) -> str:
     candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is not None:  # an application assigns the roles itself
         return "add a third, or remove one"
-    return f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', candidates[0].address, 'voter')}"
+    return f"To get a third, run this here: {shell_command('dqshell', 'assign', candidates[0].address, 'voter')}"
 
 
 def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding | None:
