@@ -138,7 +138,8 @@ def _prove(context: Context, view: View) -> Findings:
     approval = Approval(Plan(members, steps), was_asked=console.will_ask)
     with reusing_connections(target) as reusing:
         if next_leaders:
-            report_choice_of_database(view, reusing.network, policy, console)
+            if console.may_agree:
+                report_choice_of_database(view, reusing.network, policy, console)
             what_then = consequence(view.leader.address, target.network)
             question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
             view = confirm_plan(question, approval, view, console, reusing, policy)

@@ -447,6 +447,11 @@ class Console(Listener):
         """Whether `confirm` gets its answer from a person."""
         return self.environment.interactive and not self._assume_yes
 
+    @property
+    def may_agree(self) -> bool:
+        """Whether `confirm` can get a yes at all."""
+        return self.environment.interactive or self._assume_yes
+
     @contextmanager
     def agreeing(self, is_agreed: bool) -> Iterator[None]:
         """Around a dot-command, which may have its own --yes."""

@@ -221,6 +221,7 @@ def test_a_leader_that_falls_silent_when_it_hands_over_is_reported(scene, words,
 def test_a_transfer_says_once_which_of_several_databases_it_waits_for(scene, words, known, configured, named):
     scene.know(*known)
     scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    assert "time to finish" not in scene.program("transfer", DQSHELL_DATABASE=configured).stderr  # it is refused
     done = scene.program(*words, "--yes", DQSHELL_DATABASE=configured)
     assert [line for line in done.stderr.splitlines() if "time to finish" in line] == [
         Facts(repr(one)) for one in named
