@@ -149,7 +149,12 @@ class Cluster:
         """Raise Damage unless all members are online, an instance can be placed, and no profile is lost."""
         if offline := self.offline():
             raise Damage(f"these members are offline: {', '.join(offline)}")
-        self.first.client(f"init --empty {instance} --storage pool --config security.privileged=true")
+        try:
+            self.first.client(f"init --empty {instance} --storage pool --config security.privileged=true")
+        except Damage as error:
+            if "Operation not found" not in str(error):  # just after a start, the client can lose track of it
+                raise
+        wait_for(lambda: f"/1.0/instances/{instance}" in self.first.ask("GET", "/1.0/instances"), "no instance is made")
         confirmed = set(self._confirmed)  # the writer may still be at work
         if lost := confirmed - set(self.first.ask("GET", "/1.0/profiles")):
             raise Damage(f"{len(lost)} of {len(confirmed)} confirmed profiles are lost")
