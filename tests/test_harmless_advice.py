@@ -31,7 +31,10 @@ ALLOWED = {
 def texts(node):
     """The strings in a syntax tree. Of the docstrings, only those of commands are shown to users."""
     if isinstance(node, ast.JoinedStr):
-        yield "".join(part.value if isinstance(part, ast.Constant) else ast.unparse(part) for part in node.values)
+        yield "".join(
+            part.value if isinstance(part, ast.Constant) else "{" + ast.unparse(part.value) + "}"
+            for part in node.values
+        )
     elif isinstance(node, ast.Constant) and isinstance(node.value, str):
         yield node.value
     is_command = any("command(" in ast.unparse(one) for one in getattr(node, "decorator_list", ()))
