@@ -145,7 +145,13 @@ class Operator:
     def remove(self, lost: Host, said: Said) -> None:
         """Remove a member that is gone for good. All hosts must advise that, and it is typed on the first."""
         [command] = {command_in(hint_about(self.app.address(lost), text), "remove") for text in said.values()}
-        self.agree(next(iter(said)), command)
+
+        def is_removed() -> bool:
+            done = self.agree(next(iter(said)), command, code=None)
+            assert done.code == 0 or "Server isn't ready yet" in done.text, done.text  # Incus, just after its start
+            return done.code == 0
+
+        wait_for(is_removed, "the removal")
 
     def replace(self, *hosts: Host) -> None:
         """Install these hosts anew, and let them join."""
