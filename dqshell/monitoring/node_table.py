@@ -131,7 +131,8 @@ def _no_leader(view: View) -> NoLeader:
     """The error below the table. It does not repeat the answers of the nodes."""
     if unreached := view.out_of_reach():
         return NoLeader(unreached.message, advice=unreached.advice)
-    return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage()))
+    lead = "To get a majority" if view.voters and not view.majority_answers else ""
+    return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage(), lead))
 
 
 def unconfirmed(leader: Node) -> str:
