@@ -24,8 +24,8 @@ def conflict(text: str, first: str = "") -> Finding:
     """The finding that there may be two clusters. `first`: the sentences about what cannot wait."""
     inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
     step = (
-        f"{first} Start nothing. {HOW_TO_CHOOSE} First copy the data directory of every node to one machine, and "
-        f"compare the copies there:\n  {inspect}"
+        f"{first} Start nothing. First copy the data directory of every node to one machine, and "
+        f"compare the copies there:\n  {inspect}\n  {HOW_TO_CHOOSE}"
     )
     return Finding(text, step.lstrip(), fact=Fact.CONFLICT)
 
