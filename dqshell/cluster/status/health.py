@@ -76,7 +76,8 @@ class Health:
         outage = None if self.is_confirmed else view.outage(leaderless)
         if outage is not None and self.named_leader is None:
             found.problems = outage.conflicts() + found.problems
-        # A conflict is said once, and first, because `health -q` shows only one problem. The last one knows the most.
+        # A conflict is said once, and first, because `health -q` shows only one problem. Of several, the last
+        # is kept, because that is the one which was found in the files of this machine.
         conflicts = [problem for problem in found.problems if problem.fact is Fact.CONFLICT]
         problems = conflicts[-1:] + [problem for problem in found.problems if problem not in conflicts]
         chosen = list(map(self._with_name, choose([*problems, *found.warnings, *how_to_stop(view)], outage)))
@@ -148,7 +149,10 @@ class Health:
 
 
 def _for_programs(finding: Finding) -> str:
-    """A hint joins its finding on one line. That for an absent node is left out, as a probe sees many reboots."""
+    """A finding as -q, JSON and CSV show it: a step that people get as a hint is on the same line.
+
+    The step for an absent node is left out, so that monitoring does not offer its removal at every reboot.
+    """
     if finding.fact in (Fact.CONFLICT, Fact.DRAINED):
         return str(finding).replace("\n  ", " ")
     return finding.text if finding.fact is Fact.ABSENT else str(finding)
