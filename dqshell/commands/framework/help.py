@@ -20,6 +20,14 @@ _MIN_WIDTH_COLUMNS = 40
 _SELDOM_USED_GROUP = "Also"  # the group of commands that are only named
 _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
+# The commands in these folders of dqshell/commands have a man page of their own.
+_MAN_PAGES = {
+    "dqshell-cluster": ("cluster", "recovery"),
+    "dqshell-data": ("data", "history"),
+    "dqshell-kube": ("kube",),
+    "dqshell-sandbox": ("program.sandbox",),
+}
+
 _BEGIN = """\
 Usage: dqshell [OPTIONS] [COMMAND] ...
 
@@ -76,6 +84,21 @@ def _write_paragraphs(page: click.HelpFormatter, text: str) -> None:
         page.write_text("\n\n".join(paragraphs))
 
 
+def split_text(text: str) -> tuple[str, str, str]:
+    """The parts of a command's docstring: what it does, its examples, and the details for the man page."""
+    summary, title, rest = text.partition("Examples:\n")
+    examples, _, details = rest.partition("\n\n")
+    return summary.strip(), title + examples, details
+
+
+def man_page_of(entry: CommandEntry) -> str:
+    """The name of the man page that describes a command."""
+    for page, modules in _MAN_PAGES.items():
+        if entry.module.startswith(modules):
+            return page
+    return "dqshell"
+
+
 def _write_section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, str] | None]) -> None:
     if visible := [row for row in rows if row]:
         with page.section(title):
@@ -110,7 +133,8 @@ def explanation(entry: CommandEntry, width: int) -> str:
     ctx = click.Context(command, show_default=True)
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
-    _write_paragraphs(page, command.text)
+    summary, examples, details = split_text(command.text)
+    _write_paragraphs(page, f"{summary}\n\n{examples}")
     if footprint := in_words(entry.name):
         with page.section("Effects on the cluster"):
             page.write_text(footprint)
@@ -125,6 +149,8 @@ def explanation(entry: CommandEntry, width: int) -> str:
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
     subcommands = [other for other in COMMANDS.values() if f"{entry.name} " in other.name]
     _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])
+    if details:
+        page.write(f"\nFor details and special cases: man {man_page_of(entry)}\n")
     return page.getvalue()
 
 
