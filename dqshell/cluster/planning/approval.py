@@ -9,6 +9,9 @@ difference matters depends on what the plan does with that member:
     the plan gives up a voter   any voter has come or gone, has stopped answering, or was drained
     the plan drains a node      any other member was drained; or that node leads now, and no step changes that
 
+An application replaces a dead voter by itself. That only makes it safer to remove or demote that node, so it does not
+matter.
+
 A person's approval also relies on the steps and warnings that the plan did not show. So for them, it matters if the
 node that is given up answers again, or leads now. --force with --yes approves any danger in advance, so then the other
 voters matter only to a quorum check.
@@ -19,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from ...driver import VOTER
+from ...driver import SPARE, VOTER
 from ...errors import Error, Refused
 from ...wording import joined, listed
 from ..status.node import View
@@ -236,6 +239,8 @@ class Approval:
         changes_vote = difference.was_voter != difference.is_voter
         if changes_vote and self._is_handed_over(difference, members):
             return False
+        if self._replaces_dead_member(difference, members):
+            return False
         # A request names a member by its id, which may belong to one at another address by now.
         elsewhere = [step.id for step in self._steps_left.steps if step.address != difference.address]
         if difference.now is not None and difference.now.id in elsewhere:
@@ -254,6 +259,17 @@ class Approval:
         if difference.address == leaving.address:
             return difference.was_voter
         return difference.is_voter and Standing(members).quorum <= Standing(self._expected).quorum
+
+    def _replaces_dead_member(self, difference: Difference, members: Members) -> bool:
+        """Whether the dead member that the plan gives up was demoted, or another one has got a vote in its place."""
+        dead = [one for one in members if one.address in self._given_up and not one.answers]
+        if not dead or self._leaving is not None or difference.change is not Change.ROLE:
+            return False
+        assert difference.now is not None
+        if difference.now in dead:
+            return difference.was_voter or difference.now.role == SPARE
+        remaining = Standing(one for one in members if one not in dead)
+        return difference.is_voter and remaining.tolerates >= Standing(self.plan.after).tolerates
 
     def _new_dangers(self, members: Members) -> list[str]:
         if self._ignores_dangers or self._is_moving_leadership:

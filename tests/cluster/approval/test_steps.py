@@ -63,6 +63,22 @@ def test_a_dead_voter_that_is_back_is_not_removed_on_the_earlier_answer(simulate
     assert (talk.code, talk.said) == (7, Facts("<C> answers again"))
 
 
+@pytest.mark.parametrize("line", ["remove C", "assign C spare"])
+@pytest.mark.parametrize("roles", [{"D": VOTER}, {"C": STANDBY}, {"D": VOTER, "C": SPARE}], ids=str)
+def test_an_application_may_replace_a_dead_voter_during_the_question(simulated, line, roles):
+    simulated.kill("C")
+    talk = answer_yes(simulated, line, lambda: [simulated.assign(*change) for change in roles.items()])
+    assert talk.code == 0, talk
+    assert simulated.state().roles.get("C") == (None if line == "remove C" else SPARE)
+
+
+def test_a_dead_voter_is_not_removed_if_a_live_one_has_lost_its_vote(simulated):
+    simulated.assign("D", VOTER)
+    simulated.kill("C")
+    talk = answer_yes(simulated, "remove C", lambda: simulated.assign("B", SPARE))
+    assert (talk.code, simulated.state().roles["C"]) == (7, VOTER)
+
+
 def test_a_later_step_is_not_done_after_a_change_of_the_voters(simulated):
     join = once_after("done after", lambda: simulated.add("F", VOTER))
     talk = answer_yes(simulated, "remove B --yes", on_text=join)
