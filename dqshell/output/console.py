@@ -290,6 +290,13 @@ class Console(Listener):
     def caveat(self, message: str) -> None:
         self.tell("notice", message, shown=True)
 
+    def narrate(self, text: str, is_needed: bool = False) -> None:
+        """Say what the command is about to do, or has just done. -q hides that, unless the user `is_needed` for it."""
+        shown = is_needed or not self._verbosity.quiet
+        self.tell("notice", text, shown=shown and self._verbosity.as_json)
+        if shown and not self._verbosity.as_json:
+            self.say(text)
+
     def greet(self, text: str) -> None:
         """Write the first lines of the prompt, which are only for a person who has not asked for silence."""
         if self.environment.stderr_is_terminal and not (self._verbosity.quiet or self._verbosity.as_json):
@@ -462,8 +469,14 @@ class Console(Listener):
         finally:
             self._assume_yes = before
 
-    def confirm(self, question: str) -> None:
-        """Ask on a terminal. Raises Refused unless the answer is yes."""
+    def confirm(self, question: str, plan: Sequence[str] = ()) -> None:
+        """Ask on a terminal. Raises Refused unless the answer is yes.
+
+        `plan`: the lines that say what will be done. They replace the question, and are shown with --yes, too.
+        """
+        if self.may_agree:
+            for line in plan:
+                self.narrate(line, is_needed=self.will_ask)
         if self._assume_yes:
             return
         if not self.environment.interactive:
@@ -472,7 +485,8 @@ class Console(Listener):
             else:
                 advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
-        if self.ask(f"{question}. Go on? [y/N] ", YES + self._ways_to_decline) not in YES:
+        beginning = "" if plan else f"{question}. "
+        if self.ask(f"{beginning}Go on? [y/N] ", YES + self._ways_to_decline) not in YES:
             raise Declined("cancelled")
 
     @property

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import nullcontext
 
 from ..cluster.planning.approval import Approval, check_same_cluster
@@ -15,16 +16,25 @@ from .console import Console
 
 
 def confirm_plan(
-    question: str | None, approval: Approval, view: View, console: Console, target: Target, policy: Policy
+    question: str | None,
+    approval: Approval,
+    view: View,
+    console: Console,
+    target: Target,
+    policy: Policy,
+    summary: Sequence[str] = (),
 ) -> View:
     """Ask the question, if there is one, about a plan that was made from `view`. Returns the cluster afterwards.
 
-    Raises Refused, also if the approval has lapsed meanwhile; NoLeader.
+    `summary`: the plan in a few lines. Raises Refused, also if the approval has lapsed meanwhile; NoLeader.
     """
     waits = question is not None and console.will_ask
     with noticing_a_rebuild(view, target.network) if waits else nullcontext():
         if question is not None:
-            console.confirm(question)
+            console.confirm(question, summary)
+        else:
+            for line in summary:
+                console.narrate(line)
     return look_after_answer(approval, target, console, policy)
 
 

@@ -11,14 +11,13 @@ Row = tuple[str | int | float, ...]
 
 # These begin the lines that users copy.
 _COMMANDS = (
+    *(f"  {program} " for program in PROGRAMS),
     "  sudo ",
-    "  ssh ",
     "  --via ",
+    "  .",
     "  dqshell ",
     "  lxc ",
     "  incus ",
-    "  sqlite3 ",
-    "  kubectl ",
     "  microk8s kubectl ",
     "  k8s kubectl ",
 )
@@ -29,20 +28,28 @@ _KNOWN_PROGRAM = rf"(?:^|(?<=`)|(?<=: ))(?:sudo|{'|'.join(PROGRAMS)})"
 _ANY_PROGRAM = r"(?:(?<=Run: )|(?<=, run: )|(?<=and run: )|(?<=[Rr]un `))[\w/]+"
 _SUDO_DQSHELL = r"\bsudo (?:-u \S+ |\S+=\S* )*\S*dqshell"
 _COMMAND = rf"(?:\bdqshell|(?P<other>{_SUDO_DQSHELL}|{_KNOWN_PROGRAM}|{_ANY_PROGRAM})) {_WORDS}"
+# A hint that ends with a command or a dot-command. A sentence would end with a full stop.
+_HINT_WITH_COMMAND = rf"(?m)^(hint: [^`\n]*?:) ((?:sudo|dqshell|{'|'.join(PROGRAMS)}|\.[a-z-]+)(?: .*[^.:\n])?)$"
+# The continuation of these lines is indented: messages, items of a list, and what is indented itself.
+_LABEL = r"[a-z ]+: |\d+\. |\[|-| "
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL
 
 
 def between_words(text: str, width: int) -> str:
-    """Break the long lines of a message between words. Columns, and commands to copy, stay as they are."""
+    """Break the long lines of a message between words. Columns, and commands to copy, stay as they are.
+
+    The command at the end of a hint gets a line of its own.
+    """
     lines: list[str] = []
-    for line in text.split("\n"):
+    for line in re.sub(_HINT_WITH_COMMAND, r"\1\n  \2", text).split("\n"):
         has_columns = "  " in line.strip()
         if len(line) < width or has_columns or line.startswith(_COMMANDS):
             lines.append(line)
             continue
         from textwrap import wrap
 
-        indent = line[: len(line) - len(line.lstrip())] + "  "
+        is_paragraph = line.endswith((".", ":")) and not re.match(_LABEL, line)
+        indent = "" if is_paragraph else line[: len(line) - len(line.lstrip())] + "  "
         glued = re.sub(_COMMAND, _glued, line)
         parts = wrap(glued, width - 1, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
         lines += [part.replace(_GLUE, " ") for part in parts]

@@ -155,9 +155,9 @@ def test_the_node_itself_gets_its_vote_back_whatever_the_application_made_of_it(
 def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFactory) -> None:
     cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     node = cluster.addresses[leader_of(cluster) % 3]
-    done = run(cluster, "drain", "--yes", node)
+    done = run(cluster, "drain", "-v", "--yes", node)
     assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
-    assert f"notice: while it is down: {TWO_OF_THREE}\n" in done.stderr
+    assert f"detail: while it is down: {TWO_OF_THREE}\n" in done.stderr
     assert done.stderr == Facts("no other node can become a voter", node, "0 instead of 1 failures")
     leader = cluster.addresses[leader_of(cluster) - 1]
     both = run(cluster, "drain", "--yes", leader)
@@ -169,7 +169,7 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])
-    assert (refused.code, "while it is down, the quorum is lost" in refused.stderr) == (7, True)
+    assert (refused.code, "the quorum is lost" in refused.stderr) == (7, True)
 
 
 @pytest.mark.slow
@@ -300,7 +300,7 @@ def test_whoever_looks_from_another_machine_sees_that_a_node_is_drained(
     assert run(cluster, "health").stdout == Facts(f"warning: {node} is drained")
     for change in (("drain", other), ("remove", other), ("assign", other, "spare")):
         refused = run(cluster, *change, "--yes")
-        assert (refused.code, f"{node}, which was drained" in refused.stderr) == (7, True), refused
+        assert (refused.code, f"{node} was drained" in refused.stderr) == (7, True), refused
     assert run(cluster, "transfer", "--dry-run").stdout.startswith(
         f"leadership moves from {cluster.addresses[leader - 1]} to {other};"
     )

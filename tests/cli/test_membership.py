@@ -55,7 +55,6 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
 
     done = run(cluster, "assign", "--yes", node, "voter")
     assert (done.code, done.stdout) == (0, f"{node} is a voter; {FOUR}\n")
-    assert f"notice: before: {THREE}\nnotice: after:  {FOUR}\n" in done.stderr
     again = run(cluster, "assign", node, "voter")
     assert (again.code, again.stdout, again.stderr) == (0, f"{node} is a voter already\n", "")
     again = run(cluster, "add", "--yes", node)
@@ -64,7 +63,7 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
     assert run(cluster, "transfer", "--yes", node).code == 0
     removed = run(cluster, "remove", "--yes", node)
     assert (removed.code, removed.stdout) == (0, Facts(f"{node} is no longer", "member", THREE))
-    assert "1. move the leadership to " in removed.stderr
+    assert "move the leadership to " in removed.stderr
     assert node not in [cluster.addresses[leader_of(cluster, [1, 2, 3]) - 1]]
 
     again = run(cluster, "remove", node)
@@ -104,7 +103,7 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
     for words in (["remove", other], ["assign", other, "spare"], ["plan", "remove", other]):
         refused = run(cluster, *words, *(["--yes"] if words[0] != "plan" else []))
         assert refused.code == 7
-        assert refused.stderr == Facts("error: not done", "would be lost: 2 voters, 1 online, quorum 2: NO QUORUM")
+        assert refused.stderr == Facts("error: not done", "would be lost", "does not answer")
     grown = run(cluster, "assign", "--yes", cluster.addresses[3], "voter")
     assert (grown.code, f"{dead} does not answer: no voter can be added" in grown.stderr) == (7, True)
     assert list(roles(cluster).values()) == ["voter", "voter", "voter", "spare"], "nothing was done"

@@ -115,12 +115,10 @@ def pause_and_wait(cluster: Sandbox, numbers: list[int]) -> None:
 def test_a_spare_becomes_a_voter_and_a_standby_and_a_spare_again(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
     for role in (VOTER, STANDBY, SPARE):
-        notices = Notices()
-        carry_out(spare_becomes(cluster, role), target_of(cluster), notices)
+        notices, done = Notices(), []
+        carry_out(spare_becomes(cluster, role), target_of(cluster), notices, note=done.append)
         assert roles(cluster)[3] == ROLE_NAMES[role]
-        assert [line.partition(": ")[2] for line in notices.heard] == [
-            f"make {cluster.addresses[3]} a {ROLE_NAMES[role]}"
-        ]
+        assert (done, notices.heard) == ([f"make {cluster.addresses[3]} a {ROLE_NAMES[role]}"], [])
 
 
 def test_an_answer_that_was_lost_is_looked_for_in_the_cluster_and_found(fresh_cluster: ClusterFactory) -> None:
@@ -575,8 +573,7 @@ def test_a_refusal_after_a_step_that_was_done_does_not_say_that_nothing_was_chan
     spare, leaving = cluster.addresses[3], cluster.nodes[first - 1]
 
     class Killer(Notices):
-        def notice(self, message: str) -> None:
-            super().notice(message)
+        def detail(self, message: str) -> None:
             if message.startswith("done after"):
                 cluster.kill(second)
 

@@ -41,7 +41,7 @@ def test_no_command_opens_another_database(mixed, tmp_path, monkeypatch):
         (["undrain", "--yes", new, "app"], 0, f"not checked: whether {new} has caught up"),
         (["undrain", "--yes", new, "typo"], 1, "no database"),
         (["health", "--write", "typo"], 7, "no database"),
-        (["transfer", "--yes", new], 0, f"not checked: whether {new} serves clients"),
+        (["transfer", "-v", "--yes", new], 0, f"not checked: whether {new} serves clients"),
         (["drain", "--yes", old], 0, "can go down"),
     ]
     for number, (words, code, said) in enumerate(commands):

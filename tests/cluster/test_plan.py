@@ -241,14 +241,10 @@ def marked(members: list[Member], *ids: int) -> list[Member]:
     return [member.changed(drained=member.id in ids) for member in members]
 
 
-ONE_OF_TWO = "2 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"
-ONE_OF_THREE = "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"
-
-
 @pytest.mark.parametrize(
     ("plan", "dangers"),
     [
-        (remove(three(dead=3), three()[1]), [Facts("quorum", "lost", ONE_OF_TWO)]),
+        (remove(three(dead=3), three()[1]), [Facts("quorum", "lost", "n3.invalid:1 does not answer")]),
         (
             assign(three(dead=3, spares=1), three(spares=1)[3], VOTER),
             [Facts("n3.invalid:1 does not answer", "no voter can be added")],
@@ -261,15 +257,15 @@ ONE_OF_THREE = "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"
             add(three(), 9, "n9.invalid:1", VOTER, online=False),
             ["n9.invalid:1 does not answer", Facts("n9.invalid:1", "cannot catch up")],
         ),
-        (drain(three(dead=3), three()[1]), [Facts("quorum", "lost", ONE_OF_THREE)]),
+        (drain(three(dead=3), three()[1]), [Facts("quorum", "lost", "n3.invalid:1 does not answer")]),
         (
             drain(marked(three(), 3), three()[1]),
-            [Facts("n3.invalid:1", "drained", "quorum", "lost", ONE_OF_THREE)],
+            [Facts("n3.invalid:1", "drained", "quorum", "lost")],
         ),
         (remove(three(dead=3), three(dead=3)[2]), []),
         (
             remove(marked(three(), 3), three()[1]),
-            [Facts("n3.invalid:1", "drained", "quorum", "lost", ONE_OF_TWO)],
+            [Facts("n3.invalid:1", "drained", "quorum", "lost")],
         ),
         (remove(marked(three(), 3), three()[2]), []),
         (assign(marked(three(), 2, 3), three()[2], STANDBY), []),

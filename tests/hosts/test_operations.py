@@ -66,7 +66,7 @@ def confirm(shop: Shop, host: Host, example: str, names: dict[str, str] | None =
 def test_a_drained_machine_can_go_down(shop: Shop) -> None:
     one, two, three = shop.hosts
     assert follow(shop, two, "dqshell nodes").out.count("|voter|") == 3
-    assert "can go down" in follow(shop, two, "-q drain --yes").out
+    assert "can go down" in follow(shop, two, "dqshell drain --yes").out
     one.cut_power()
     shop.check(two, three)
     power_on(one)

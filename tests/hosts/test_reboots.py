@@ -64,7 +64,7 @@ def test_a_rolling_restart_from_the_leaders_machine_and_a_clone(incus: Incus, ra
     assert "undrain" not in said
     with own.terminal() as screen:
         enter(screen, f"{advised(said)}\n", until="without another restart. Go on? [y/N]")
-        enter(screen, "y\n", until="restarted 1 node, and 2 in an earlier run")
+        enter(screen, "y\n", until="Restarted 1 node, and 2 in an earlier run")
     incus.wait_until_online()
     incus.check()
     assert_rebooted_once(incus.hosts, before)
@@ -99,7 +99,7 @@ def test_a_refused_login_with_an_agent_and_a_sudo_that_asks(shop: Shop) -> None:
         own.wait_until_up(2)
     with own.terminal() as screen:
         enter(screen, command, until="[y/N]")
-        enter(screen, "y\n", until="restarted 1 node, and 2 in an earlier run")
+        enter(screen, "y\n", until="Restarted 1 node, and 2 in an earlier run")
     shop.check()
     assert_rebooted_once(shop.hosts, before)
 

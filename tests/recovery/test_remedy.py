@@ -29,7 +29,7 @@ def test_a_drained_voter_is_undrained_and_one_that_is_down_as_well_is_started_to
     members[2] = members[2].changed(drained=True)
     assert remedy(plans.drain(members, members[1])) == "Undrain n3.invalid:1 first."
     members[2] = members[2].changed(online=False)
-    assert remedy(plans.drain(members, members[1])) == "Start n3.invalid:1 and undrain n3.invalid:1 first."
+    assert remedy(plans.drain(members, members[1])) == "Start n3.invalid:1 and undrain it first."
 
 
 def test_a_member_that_another_node_has_replaced_is_removed() -> None:

@@ -187,7 +187,7 @@ class Operator(Actor):
         words = {"assign": [role], "add": ["--id", str(node.id), "--role", role]}.get(name, [])
         before = settled(self.cluster)
         events = self._trouble.number
-        run = self.run(name, name, "--yes", node.address, *words, state=str(self.home))
+        run = self.run(name, name, "-v", "--yes", node.address, *words, state=str(self.home))
         done, planned = _steps(run)
         if run.code in _UNSURE:
             self._late.extend(planned[len(done) :][:1])

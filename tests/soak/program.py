@@ -62,7 +62,7 @@ class Run:
 
     @property
     def notices(self) -> list[str]:
-        return [message["message"] for message in self.messages if message["level"] == "notice"]
+        return [message["message"] for message in self.messages if message["level"] in ("notice", "detail")]
 
     @property
     def problem(self) -> str:

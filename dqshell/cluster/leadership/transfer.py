@@ -6,6 +6,8 @@ that the node which leads in the end serves clients.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ...driver import Listener, Network
 from ...errors import (
     AdministrationFailed,
@@ -21,6 +23,7 @@ from ...errors import (
     partly_done,
 )
 from ...system.log import Logger
+from ...wording import listed
 from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
 from ..planning.policy import Policy
@@ -133,6 +136,20 @@ def consequence(leader: str, network: Network) -> str:
             "node, restart it before it leads again"
         )
     return f"transactions that are open on {leader} are rolled back"
+
+
+def consequences(leaders: Sequence[str], network: Network) -> str:
+    """The same for all nodes that hand over during a command, in whole sentences; "" if none does."""
+    keeping = [leader for leader in dict.fromkeys(leaders) if must_not_lead_again(leader, network)]
+    sentences = []
+    if set(leaders).difference(keeping):
+        sentences.append("Open transactions may be rolled back.")
+    if keeping:
+        sentences.append(
+            f"Transactions that are open on {listed(keeping)} stay open (dqlite 1.18.2). If a write transaction stays "
+            "on a node, restart it before it leads again."
+        )
+    return " ".join(sentences)
 
 
 def move(

@@ -133,7 +133,7 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
     if release is None or not release.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS):
         return False
     if not databases:
-        listener.notice(f"not checked: whether {leader} serves clients, because no database is known to exist")
+        listener.detail(f"not checked: whether {leader} serves clients, because no database is known to exist")
         return False
     for _ in range(_CLOSED_CONNECTIONS_LIMIT):
         try:

@@ -68,7 +68,7 @@ def carry_out(
             texts[number] = f"{result}, without the quorum check"
         approval.advance_to(number + 1)
         note(result)
-        listener.notice(f"done after {clock.monotonic() - begun:.2f} s: {result}")
+        listener.detail(f"done after {clock.monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
 
 

@@ -89,7 +89,7 @@ class MemberChange:
             view = self._look()
             while not self._is_applied(view):
                 self._request_if_needed(view)
-                has_time = self._observer.countdown.keep_waiting(f"waiting: {self._step}")
+                has_time = self._observer.countdown.keep_waiting(f"waiting to {self._step}")
                 view = self._look()
                 if not has_time and not self._is_applied(view):
                     raise self._timed_out(view)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
 from ...driver import ROLE_NAMES, SPARE, VOTER
-from ...wording import listed, plural
+from ...wording import counted, listed, plural
 from ..status.quorum import Member, Standing
 from .choice import best_leader, substitute
 
@@ -58,12 +58,11 @@ class AssignStep:
         after = self.applied(members)
         if not Standing(after).voters:
             return [f"{self.address} is the last voter"]
-        if Standing(members).works and not Standing(after).works:
-            return [f"the quorum would be lost: {Standing(after)}"]
+        is_lost = Standing(members).works and not Standing(after).works
         # Drained nodes may go down at any time, so the quorum must not come to depend on them.
-        at_worst = Standing(_without_drained(after))
-        if Standing(_without_drained(members)).works and not at_worst.works:
-            return [f"{_while_down(after)}, the quorum would be lost: {at_worst}"]
+        may_be_lost = Standing(_without_drained(members)).works and not Standing(_without_drained(after)).works
+        if is_lost or may_be_lost:
+            return [f"the quorum would be lost, because {_why_no_quorum(after)}"]
         return []
 
     def _dangers_of_promotion(self, members: Members) -> list[str]:
@@ -176,7 +175,8 @@ class Plan:
         for step, members in zip(self.steps, self.states, strict=False):
             found += step.dangers(members)
         if self.leaves is not None and Standing(self.before).works and not Standing(self.meanwhile).works:
-            found.append(f"{_while_down(self.after, self.leaves)}, the quorum is lost: {Standing(self.meanwhile)}")
+            address = next((member.address for member in self.before if member.id == self.leaves), "it")
+            found.append(f"without {address}, the quorum is lost, because {_why_no_quorum(self.after, self.leaves)}")
         if any(member.id == self.leaves and member.leads for member in self.after):  # an election would follow
             unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
             found += [f"{address} must be restarted before it leads again" for address in unfit]
@@ -344,6 +344,23 @@ def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> l
 def _without_drained(members: Members, leaves: int | None = None) -> list[Member]:
     """The members while the node `leaves` is down, and the drained ones, which may go down at any time."""
     return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
+
+
+def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
+    """Which voters are missing, apart from the node `leaves`."""
+    reasons = []
+    for member in members:
+        if member.role != VOTER or member.id == leaves:
+            continue
+        if member.replaced:
+            reasons.append(f"another node runs at the address {member.address}")
+        elif not member.online:
+            reasons.append(member.absence)
+        elif member.drained_by_others:
+            reasons.append(member.maintenance)
+        elif member.drained:
+            reasons.append(f"{member.address} was drained and may go down")
+    return ", and ".join(reasons) or f"the cluster has only {counted(Standing(members).voters, 'voter')}"
 
 
 def _while_down(members: Members, leaves: int | None = None) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple
@@ -85,6 +86,7 @@ def remedy(plan: Plan) -> str:
     if not chosen:
         return ""
     text = " and ".join(action.text for action in chosen)
+    text = re.sub(r"start (\S+) and undrain \1$", r"start \1 and undrain it", text)
     if any(one.drained_by_others for one in voters):
         return f"Wait, and {text} first."
     return f"{text[0].upper()}{text[1:]} first."

@@ -43,10 +43,19 @@ _OLD_RECORD_SECONDS = 86400.0  # seconds after which a record may belong to an e
 @no_proof_option
 def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
-    its place, if there is one. In LXD, MicroK8s and similar applications, the roles are left to the application.
+    its place, if there is one. The result says "can go down" only if dqshell has checked that the other voters can
+    commit without NODE.
 
-    The result says "can go down" only if dqshell has checked that the other voters can commit without NODE. If NODE
-    stays a voter, this needs a quorum check, which moves the leadership from one of the other voters to the next, until
+    When NODE is back, run `undrain` on this machine. To restart several nodes, use `rolling-restart`.
+
+    Examples:
+      dqshell drain 10.0.0.1:9001
+      dqshell drain --yes 10.0.0.1:9001 && ssh -t 10.0.0.1 sudo reboot
+      dqshell drain --strict --yes self && reboot
+
+    In LXD, MicroK8s and similar applications, the roles are left to the application.
+
+    If NODE stays a voter, a quorum check moves the leadership from one of the other voters to the next, until
     enough of them have led. If the check fails, the exit code is 7. If another voter may still be catching up after a
     restart, a --wait such as 300 lets dqshell try again. The check is skipped with --no-proof, in a script without
     --yes, and if it might harm the leader; the result then says "not proven". With `-f json`, the key "proven" tells
@@ -55,13 +64,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     Before an unattended reboot, use --strict. It refuses while any other member is down, drained, offline or
     evacuated, and if the quorum check is not possible. Of several machines that ask at once, at most one succeeds.
 
-    The changes are recorded on this machine, so run `undrain` here, too. Other machines see that NODE is drained until
-    it restarts. To restart several nodes, use `rolling-restart`.
-
-    Examples:
-      dqshell drain 10.0.0.1:9001
-      dqshell drain --yes 10.0.0.1:9001 && ssh -t 10.0.0.1 sudo reboot
-      dqshell drain --strict --yes self && reboot
+    The changes are recorded on this machine. Other machines see that NODE is drained until it restarts.
     """
     operator = call.operator()
     if strict and operator.force:
@@ -83,9 +86,14 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online
     asks = plan.steps or (lowers_tolerance and operator.console.environment.interactive)
-    operator.approve(plan, f"Drain {node.address}" if asks else None)
+    operator.approve(plan, f"Drain {node.address}" if asks else None, operator.summary(plan))
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
-    text = f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}"
+    text = f"{node.address} is drained, {_verdict(result, uncertain)}"
+    if operator.console.on_terminal:
+        operator.console.detail(f"right now: {result.standing}")
+        text += f". When it is back, run:\n  {shell_command('dqshell', 'undrain', node.address)}"
+    else:
+        text += f"; right now: {result.standing}"
     steps = [*marking, *operator.taken]
     return _drain_result(operator, node, steps, members, operator.known_members(), text, is_proven=result.is_proven)
 
@@ -124,7 +132,7 @@ def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) ->
     plan = operator.with_quorum_check(plan, node, declined)
     operator.show_plan(plan)
     if node.role == VOTER and operator.is_proven and not needs_check:
-        operator.tell(
+        operator.explain(
             f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
         )
     _report_lost_tolerance(operator, plan, node)
@@ -150,7 +158,8 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
         )
     else:
         text += ": while it is down, the cluster does not work"
-    operator.console.notice(text)
+    tell = operator.console.notice if operator.dry_run else operator.console.detail
+    tell(text)
 
 
 def _warn_of_offline_members(operator: Operator, node: Member) -> None:
@@ -189,8 +198,13 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     """Take NODE back into service after maintenance. This waits until the node and its application are back, restores
     the roles that `drain` has changed, and waits until the node has caught up, if that can be seen. Run it on the
-    machine where you ran `drain`. If a rolling restart has stopped at NODE, undrain cancels that run, so the next one
-    starts over.
+    machine where you ran `drain`.
+
+    Examples:
+      dqshell undrain --yes --wait 600 10.0.0.1:9001
+      dqshell undrain --yes 10.0.0.1:9001 library
+
+    If a rolling restart has stopped at NODE, undrain cancels that run, so the next one starts over.
 
     It does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because its
     machine may still be shutting down.
@@ -198,10 +212,6 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
     DATABASE (by default the configured one), and waits until NODE's copy has it. If no database is named or configured,
     or if asking for a copy may crash the node, the test is skipped, with a notice.
-
-    Examples:
-      dqshell undrain --yes --wait 600 10.0.0.1:9001
-      dqshell undrain --yes 10.0.0.1:9001 library
     """
     if database is None and not call.readonly and call.has_database():
         database = call.database
@@ -220,7 +230,10 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
         steps = [*back.plan.steps, *unmarking]
         return operator.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
     if back.plan.steps or tested is not None:
-        operator.approve(back.while_marked, f"Undrain {node.address}", Scope(needed=[node.address]))
+        summary = operator.summary(back.plan)
+        if tested is not None:
+            summary.append(f"A test write in {tested!r} checks that {node.address} has caught up. It changes no row.")
+        operator.approve(back.while_marked, f"Undrain {node.address}", summary, Scope(needed=[node.address]))
     back.carry_out(operator, tested, awaits_application=not back.is_early and not operator.force)
     if stopped is not None:
         give_up(stopped, back.is_early)
@@ -228,9 +241,10 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
         _report_what_is_unknown(operator, back.record, back, database)
     caught_up = back.has_caught_up or None  # otherwise it was not checked
     planned = None if node.is_managed else back.plan.after
-    return operator.conclude(
-        _result_of(operator, back), members, *unmarking, planned=planned, node=node.address, caught_up=caught_up
-    )
+    text = _result_of(operator, back)
+    if was_drained and operator.console.on_terminal:
+        text += ", so it is back in service"
+    return operator.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
 
 
 def _result_of(operator: Operator, back: Undrain) -> str:
@@ -302,7 +316,7 @@ def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> No
     for address in back.unaware:
         operator.warn_of_unknown_vote(address)
     if database is not None:
-        operator.tell(f"test write, to see that {back.node.address} has caught up: {about_test_write(database)}")
+        operator.explain(f"test write, to see that {back.node.address} has caught up: {about_test_write(database)}")
     if back.is_early:
         operator.console.warning(
             f"{back.node.address} has not restarted since it was {back.marker}. If its machine is still shutting down, "

@@ -10,6 +10,7 @@ import click
 
 from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
+from ...cluster.leadership.transfer import consequences
 from ...cluster.leadership.transfer_guards import database_to_lock
 from ...cluster.maintenance.rolling.options import Options
 from ...cluster.maintenance.rolling.planner import await_members
@@ -18,12 +19,12 @@ from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
 from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import Members, Plan, drain
+from ...cluster.planning.summary import others_may_fail
 from ...cluster.readiness.catch_up import about_test_write
-from ...cluster.status.quorum import Standing
 from ...config.schema import SECONDS
 from ...driver import ROLE_NAMES, SPARE
 from ...errors import Cancelled, Error
-from ...wording import counted, plural
+from ...wording import counted, listed, plural
 from ..framework.call import Call
 from ..framework.operator import Operator, member, no_proof_option
 from ..framework.options import (
@@ -67,10 +68,17 @@ def _command(text: str) -> str:
 def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     """Restart all nodes, or those named, one at a time, with as few elections as possible.
 
-    Each node is drained first. Then the command of --exec runs, with NODE, NODE_HOST and NODE_NAME in its environment.
-    Without --exec, you are asked to restart the node. The node is undrained once it has restarted, has stayed up for
-    a moment, and its application is back. The command of --ready gets the same variables, and is repeated until it
-    succeeds.
+    Each node is drained, restarted by the command of --exec or else by you, and undrained when it is back. The
+    command finds the node in $NODE, $NODE_HOST and $NODE_NAME. If the run stops, run it again here to continue.
+
+    Examples:
+      dqshell rolling-restart --exec 'ssh -t "$NODE_HOST" sudo reboot'
+      dqshell rolling-restart --exec ./upgrade.sh --ready ./smoke-test.sh
+      dqshell rolling-restart --dry-run
+      dqshell rolling-restart 10.0.0.1:9001 10.0.0.2:9001
+
+    A node is undrained once it has restarted, has stayed up for a moment, and its application is back. The command of
+    --ready gets the same variables, and is repeated until it succeeds.
 
     dqshell watches the node itself, and does not rely on the exit code of --exec. If that command fails, you get a
     warning. Without --yes, you are also asked whether to go on. Each node has 900 seconds to restart, and as many to
@@ -79,15 +87,10 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     The run stops at the first problem, and shows the state of each node. Run it again on the same machine to
     continue from there, also after Ctrl-C or a reboot of this machine, whose node comes last.
 
-    Under sudo, the commands run as root. The second example logs in as you instead. If your key is in an ssh agent,
-    also let sudo keep SSH_AUTH_SOCK.
+    Under sudo, the commands run as root. If your key is in an ssh agent, let sudo keep SSH_AUTH_SOCK.
 
-    Examples:
-      dqshell rolling-restart --exec 'ssh -t "$NODE_HOST" sudo reboot'
+    This logs in as you instead of root:
       sudo dqshell -C lxd rolling-restart --exec 'runuser -u "$SUDO_USER" -- ssh -t "$NODE_HOST" sudo reboot'
-      dqshell rolling-restart --exec ./upgrade.sh --ready ./smoke-test.sh
-      dqshell rolling-restart --dry-run
-      dqshell rolling-restart 10.0.0.1:9001 10.0.0.2:9001
     """
     operator = call.operator()
     operator.force = False  # here, --force only leaves nodes out
@@ -106,13 +109,16 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
         _run(call, operator, rolling, members)
     if call.has_format:
         return _node_rows(operator, rolling, members, operator.members_afterwards())
-    return operator.conclude(_summary(rolling), members)
+    text = _summary(rolling)
+    return operator.conclude(text.capitalize() if operator.console.on_terminal else text, members)
 
 
 def _run(call: Call, operator: Operator, rolling: RollingRestart, before: Members) -> None:
     # An application moves roles at any time, and --yes approves whatever steps the nodes' turns will need.
     is_binding = operator.console.will_ask and operator.target.network.application is None
-    operator.approve(Plan(before, []), _question(rolling), rolling.scope(is_binding))
+    operator.approve(
+        Plan(before, []), _question(rolling), _short_schedule(operator, rolling), rolling.scope(is_binding)
+    )
     try:
         rolling.run()
     except (Error, Cancelled):
@@ -177,7 +183,8 @@ def _options(call: Call, checks: bool) -> Options:
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
         is_dry_run=bool(values["dry_run"]),
-        instruct=partial(call.console.tell, "notice", shown=True),  # even with --quiet
+        narrate=call.console.narrate,
+        instruct=partial(call.console.narrate, is_needed=True),
         confirm=call.console.confirm,
     )
 
@@ -199,20 +206,44 @@ def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) 
         heading = f"{number}. {report.called} ({role})"
         if report.state is not NodeState.PENDING:
             heading += f": {report.state.value}"
-        operator.tell(heading)
+        operator.explain(heading)
         for step in _steps(rolling, report):
-            operator.tell(f"   {step}")
+            operator.explain(f"   {step}")
     if rolling.schedule.last_transfer is not None:
-        operator.tell(f"in the end, {rolling.schedule.last_transfer}")
+        operator.explain(f"in the end, {rolling.schedule.last_transfer}")
     if not rolling.schedule.drains:
         return
     restart = "the command restarts it" if rolling.options.command else "you restart it"
     back = "back, and the command of --ready succeeds" if rolling.options.ready else "back"
-    operator.tell(f"each node is drained, {restart}, and it is undrained when it is {back}")
+    operator.explain(f"each node is drained, {restart}, and it is undrained when it is {back}")
     if application := operator.target.network.application:
-        operator.tell(f"{application.title} chooses the voters itself, so the later steps may change")
-    for remark in (*_about_the_cost(operator, rolling), *_about_the_limits(operator, rolling, no_proof)):
-        operator.tell(remark)
+        operator.explain(f"{application.title} chooses the voters itself, so the later steps may change")
+    for remark in _about_the_cost(operator, rolling):
+        operator.explain(remark)
+    _show_the_limits(operator, rolling, no_proof)
+
+
+def _short_schedule(operator: Operator, rolling: RollingRestart) -> list[str]:
+    schedule = rolling.schedule
+    if not schedule.drains:
+        return []
+    names = listed([rolling.reports[address].called for address in schedule.drains])
+    who = "This will" if rolling.options.command else "You will be asked to"
+    lines = [f"{who} restart {names}{', in this order' if len(schedule.drains) > 1 else ''}."]
+    if left_out := [one.called for one in rolling.reports.values() if one.state is NodeState.LEFT_OUT]:
+        lines.append(f"It leaves out {listed(left_out)}.")
+    if schedule.elections:
+        leaders = [address for plan in schedule.drains.values() for address in plan.former_leaders]
+        lines.append(
+            f"The leadership moves {_times(schedule.elections)}. {consequences(leaders, operator.target.network)}"
+        )
+    if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
+        lines.append("A voter gives up its vote for its restart, and gets it back afterwards.")
+    return [*lines, f"While a node is down, {others_may_fail(schedule.at_worst)}."]
+
+
+def _times(number: int) -> str:
+    return plural(number, "once", f"{number} times")
 
 
 def _steps(rolling: RollingRestart, report: NodeReport) -> list[str]:
@@ -232,32 +263,33 @@ def _in_short(step: object) -> str:
 
 
 def _about_the_cost(operator: Operator, rolling: RollingRestart) -> Iterator[str]:
-    plans = rolling.schedule.drains.values()
-    if plans:
-        worst = min((Standing(plan.meanwhile) for plan in plans), key=lambda standing: standing.tolerates)
-        yield f"while a node is down: {worst}"
+    yield f"while a node is down: {rolling.schedule.at_worst}"
     elections = rolling.schedule.elections
     if not elections:
         return
-    moves = f"the leadership moves {plural(elections, 'once', f'{elections} times')}"
+    moves = f"the leadership moves {_times(elections)}"
     if database := database_to_lock(operator.view, operator.target.network, operator.policy):
         yield f"{moves}, when no write transaction runs in {database!r}, or after 5 s"
     else:
         yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
 
 
-def _about_the_limits(operator: Operator, rolling: RollingRestart, no_proof: bool) -> Iterator[str]:
+def _show_the_limits(operator: Operator, rolling: RollingRestart, no_proof: bool) -> None:
     drains = rolling.schedule.drains
     nodes = [rolling.reports[address].node for address in drains]
     if no_proof and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
-        yield "no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down"
+        operator.tell(
+            "no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down"
+        )
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
     if may_lag and operator.policy.database:
-        yield f"test write, where it can show that a node has caught up: {about_test_write(operator.policy.database)}"
+        operator.explain(
+            f"test write, where it can show that a node has caught up: {about_test_write(operator.policy.database)}"
+        )
     elif may_lag:
-        yield "not checked: whether a node has caught up; that needs --database"
+        operator.tell("not checked: whether a node has caught up; that needs --database")
     if rolling.planner.own in drains:
-        yield f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it"
+        operator.tell(f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it")
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:

@@ -20,6 +20,8 @@ from ..framework.options import dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
 
+_NOTICEABLE_GAP_MS = 1000.0
+
 
 @click.command(cls=Command, changes=True)
 @click.argument("voter", type=Kind("VOTER"), required=False)
@@ -31,20 +33,22 @@ from ..framework.result import Result
 def transfer(
     call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None
 ) -> Result | None:
-    """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. A unique beginning
-    of an address or id is enough. A whole IP address must match exactly: 10.0.0.2 never selects 10.0.0.21.
-
-    Without VOTER, dqshell chooses one. It follows the settings preferred_leaders and never_lead, and otherwise prefers
-    a voter that answers quickly and is in another failure domain. If that voter cannot take over, it tries the next
-    one.
-
-    The command waits until the new leader and a majority of the voters confirm the transfer, for at most `--wait`
-    seconds.
+    """Move the leadership to VOTER, which you name by its address, host, name or id, or as `self`. Without VOTER,
+    dqshell chooses one. Open transactions may be rolled back.
 
     Examples:
       dqshell transfer
       dqshell transfer --yes 10.0.0.2:9001
       dqshell transfer --yes --away-from self
+
+    A unique beginning of an address or id is enough. A whole IP address must match exactly: 10.0.0.2 never selects
+    10.0.0.21.
+
+    When dqshell chooses, it follows the settings preferred_leaders and never_lead, and otherwise prefers a voter that
+    answers quickly and is in another failure domain. If that voter cannot take over, it tries the next one.
+
+    The command waits until the new leader and a majority of the voters confirm the transfer, for at most `--wait`
+    seconds.
     """
     operator = call.operator()
     console, target = operator.console, operator.target
@@ -57,13 +61,14 @@ def transfer(
     text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
     if operator.dry_run:
         planned = [one.changed(leads=one.address == chosen) for one in before]
-        return result(text, steps=[f"move the leadership to {chosen}"], after=planned)
+        return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
     if console.may_agree:
         report_choice_of_database(plan.view, target.network, operator.policy, console)
     # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
     is_bound = voter is not None or console.will_ask
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
-    approval = operator.approve(Plan(before, [step] if is_bound else []), text)
+    summary = [f"The {plan}.", moving.consequences([plan.leader.address], target.network)] if console.will_ask else []
+    approval = operator.approve(Plan(before, [step] if is_bound else []), text, summary)
     plan = _from_present_leader(plan, operator, is_named=voter is not None, is_bound=is_bound)
     if plan.is_done:
         now = plan.leader.address
@@ -71,21 +76,29 @@ def transfer(
     approval.begin_transfers()
     with under_approval(approval, target, console, operator.policy):
         leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
-    what = (
-        f"no leader for {gap:.0f} ms"
-        if gap is not None
-        else "though not by this request alone, so the time without a leader is unknown"
-    )
     moved = result(
-        f"{plan.leader.address} -> {leader}, {what}",
+        _about_the_move(plan.leader.address, leader, gap, operator),
         steps=[f"move the leadership to {leader}"],
         after=operator.members_afterwards(),
         leader=leader,
         leaderless_ms=None if gap is None else round(gap),
     )
-    call.show(moved)  # first, because the session of a prompt may fail to follow
+    call.show(moved.wrapped())  # first, because the session of a prompt may fail to follow
     call.leadership_moved()
     return None
+
+
+def _about_the_move(former: str, leader: str, gap: float | None, operator: Operator) -> str:
+    """`gap`: the milliseconds without a leader, if they are known."""
+    if gap is None:
+        return f"{former} -> {leader}, though not by this request alone, so the time without a leader is unknown"
+    text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
+    if not operator.console.on_terminal:
+        return text
+    if gap >= _NOTICEABLE_GAP_MS:
+        operator.console.notice(f"the cluster had no leader for {gap / 1000:.0f} s")
+    operator.console.detail(text)
+    return f"{leader} leads now, instead of {former}."
 
 
 def _from_present_leader(shown: TransferPlan, operator: Operator, is_named: bool, is_bound: bool) -> TransferPlan:

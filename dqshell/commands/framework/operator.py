@@ -12,7 +12,7 @@ import click
 
 from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
-from ...cluster.leadership.transfer import consequence
+from ...cluster.leadership.transfer import consequence, consequences
 from ...cluster.leadership.transfer_guards import must_not_lead_again, report_choice_of_database
 from ...cluster.membership.administrator import Administrator, still_present
 from ...cluster.planning.approval import Approval, Scope
@@ -20,6 +20,7 @@ from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy
+from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.status.findings import UNLESS_RESTARTED
 from ...cluster.status.node import View
 from ...cluster.status.quorum import Member, Standing
@@ -96,19 +97,19 @@ class Operator(Administrator):
         return lack is None
 
     def show_plan(self, plan: Plan) -> None:
-        """Show the plan. Raises Refused if it is dangerous."""
+        """Explain the plan, and warn of its risks. Raises Refused if it is dangerous."""
         for line in plan.lines():
-            self.tell(line)
+            self.explain(line)
         for leader in plan.former_leaders:
-            self.tell(consequence(leader, self.target.network))
-        for member in plan.before:
-            self._remark_on(member, plan)
+            self.explain(consequence(leader, self.target.network))
         if plan.dangers and not self.force:
             advice = remedy(plan)
             if advice and any(member.cut_off for member in plan.before):
                 advice += f" {UNLESS_RESTARTED}"
             advice = f"{advice} --force does it anyway.".lstrip()
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
+        for member in plan.before:
+            self._remark_on(member, plan)
         for danger in plan.dangers:
             self.console.caveat(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
@@ -133,24 +134,43 @@ class Operator(Administrator):
             self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
 
     def tell(self, line: str) -> None:
-        """Show what will be done: as the text of a dry run, otherwise as a notice."""
+        """Show a limit of the plan: as the text of a dry run, otherwise as a notice."""
         if self.dry_run and not self.has_format:
             self.console.paragraph(line)
         else:
             self.console.notice(line)
 
-    def approve(self, plan: Plan, question: str | None, scope: Scope | None = None) -> Approval:
-        """Ask the question, if there is one, and look again. Raises Refused, NoLeader."""
+    def explain(self, line: str) -> None:
+        """Show a detail of the plan: in a dry run, or with -v."""
+        if self.dry_run:
+            self.tell(line)
+        else:
+            self.console.detail(line)
+
+    def summary(self, plan: Plan, node: Member | None = None) -> list[str]:
+        """The lines that say what the plan changes, and what that costs. They begin with the state of `node`."""
+        if node is None:
+            sentences = about_steps(plan)
+        else:
+            role = "the leader" if node.leads else f"a {role_name(node.role)}"
+            state = role if node.answers else f"{role} that does not answer"
+            sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
+        if plan.former_leaders:
+            sentences.append(consequences(plan.former_leaders, self.target.network))
+        return [line for line in (" ".join(sentences), about_tolerance(plan)) if line]
+
+    def approve(self, plan: Plan, question: str | None, summary: Sequence[str], scope: Scope | None = None) -> Approval:
+        """Show the summary, ask the question if there is one, and look again. Raises Refused, NoLeader."""
         was_asked = question is not None and self.console.will_ask
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
-        self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy)
+        self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)
         return self.approval
 
-    def carry_out(self, plan: Plan, question: str) -> bool:
-        """Show the plan, ask the question, and perform the plan. Returns False if that was only a dry run."""
+    def carry_out(self, plan: Plan, question: str, node: Member) -> bool:
+        """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""
         self.show_plan(plan)
         if not self.dry_run:
-            self.approve(plan, question)
+            self.approve(plan, question, self.summary(plan, node))
             self.perform(plan)
         return not self.dry_run
 
@@ -161,7 +181,8 @@ class Operator(Administrator):
     def conclude(
         self, what: str, before: Members, *last_steps: str, planned: Members | None = None, **fields: object
     ) -> Result:
-        """The result of what was carried out, with the present quorum, even if there is no leader any more.
+        """The result of what was carried out, even if there is no leader any more. A terminal shows the present quorum
+        only if a voter is offline.
 
         `planned`: the members that `what` assumes. If the one in the field `node` differs by now, that is added.
         """
@@ -178,7 +199,11 @@ class Operator(Administrator):
                 what = f"{what}; but since then: {joined(*map(str, undone))}"
                 if self.has_format:
                     self.console.warning(what)
-            text = f"{what}; {Standing(after)}"
+            standing = Standing(after)
+            text = f"{what}; {standing}"
+            if self.console.on_terminal and standing.online == standing.voters:
+                self.console.detail(f"right now: {standing}")
+                text = f"{what}."
         return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 
     def result(

@@ -25,6 +25,7 @@ class Talk:
     code: int
     shown: str
     said: str
+    summary: str  # what is shown without -v
 
 
 class _Keyboard(Answers):
@@ -61,7 +62,7 @@ def answer_yes(
     at_prompt: bool = False,
     on_text: Callable[[str], object] = bool,
 ) -> Talk:
-    """Run a command, in which a capital letter stands for a node's address, and ID for the id of F.
+    """Run a command with -v, in which a capital letter stands for a node's address, and ID for the id of F.
 
     `meanwhile` happens while the question waits. `at_prompt`: run the dot-command, in a session that is connected.
     `on_text` gets each message as it is written.
@@ -79,7 +80,7 @@ def answer_yes(
 
     servers = ",".join(world.addresses[letter] for letter in "ABC")
     environment = Environment(_Keyboard(wait), stdout, stderr, {**SETTLED, "TERM": "dumb"})
-    code = run(["-s", servers, *words], environment)
+    code = run(["-v", "-s", servers, *words], environment)
     assert len(asked_at) <= 1, stderr.getvalue()
 
     def with_letters(text: str) -> str:
@@ -88,4 +89,5 @@ def answer_yes(
         return re.sub(r"\s+", " ", text)
 
     text, at = stderr.getvalue(), next(iter(asked_at), 0)
-    return Talk(int(code), with_letters(text[:at]), with_letters(text[at:] + stdout.getvalue()))
+    summary = re.sub(r"(?m)^detail: .*", "", text[:at])
+    return Talk(int(code), with_letters(text[:at]), with_letters(text[at:] + stdout.getvalue()), with_letters(summary))

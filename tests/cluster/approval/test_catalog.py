@@ -13,6 +13,7 @@ import pytest
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from tests.cluster.approval.person import Talk, answer_yes
+from tests.facts import Facts
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -206,6 +207,8 @@ def check_that_it_was_approved(scene: Scene, talk: Talk, planned_for: State, at_
     if scene.line.startswith("rolling-restart"):
         shown = {}  # all get their roles back
     assert end.roles == {letter: role for letter, role in (at_answer.roles | shown).items() if role is not None}, talk
+    for letter, role in shown.items():
+        assert talk.summary == Facts(f"<{letter}>", "remove" if role is None else f"a {ROLE_NAMES[role]}"), talk
     for letter in shown.keys() & at_answer.ids.keys() & planned_for.ids.keys():
         assert at_answer.ids[letter] == planned_for.ids[letter], talk
         if shown[letter] is None:
@@ -214,7 +217,7 @@ def check_that_it_was_approved(scene: Scene, talk: Talk, planned_for: State, at_
         assert at_answer.voters - shown.keys() == planned_for.voters - shown.keys(), talk
         assert end.voters <= at_answer.alive, talk
     if end.leader != at_answer.leader:
-        assert "leadership" in talk.shown, talk
+        assert "leadership" in talk.summary, talk
         assert end.leader not in at_answer.drained, talk
     assert not (end.voters - at_answer.voters) & at_answer.drained, talk
 

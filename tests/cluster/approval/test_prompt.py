@@ -19,11 +19,11 @@ def test_a_spare_that_has_got_a_vote_stays_and_the_next_question_shows_it_as_a_v
             screen.wait_for(lambda: screen.before_cursor.endswith("> "), "the prompt")
             screen.type(f".remove {spare}\r")
             screen.wait_for(lambda: screen.before_cursor.endswith("[y/N] "), "the question")
-            return screen.before_cursor
+            return " ".join(screen.lines).rpartition("> .remove")[2]
 
-        assert ask_to_remove() == Facts(spare, "a spare")
+        assert ask_to_remove() == Facts(f"{spare} is a spare")
         real.assign("D", VOTER)
         screen.type("y\r")
-        assert ask_to_remove() == Facts(spare, "a voter")
+        assert ask_to_remove() == Facts(f"{spare} is a voter")
         assert " ".join(screen.lines) == Facts(f"{spare} is a voter now, and was a spare")
     assert real.state().roles["D"] == VOTER

@@ -73,7 +73,7 @@ def test_the_transfers_of_a_rolling_restart_that_is_interrupted_and_goes_on(simu
     restarts = []
 
     def interrupt_the_second_restart(text):
-        if "has restarted; waiting" in text:
+        if ": has restarted" in text:
             restarts.append(text)
             if len(restarts) == 2:
                 raise Cancelled("interrupted")

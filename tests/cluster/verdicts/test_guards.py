@@ -176,6 +176,7 @@ def test_a_newer_leader_is_asked_in_the_first_database_that_exists(sim):
 
 def test_without_a_known_database_a_leader_is_not_checked(sim):
     sim.kind = NEWEST
+    sim.told.detail = sim.told.notice
     assert is_stuck(N1, [], sim.network, sim.told) is False
     assert (sim.count("OPEN"), sim.told.notices) == (0, [Facts("not checked", N1)])
 

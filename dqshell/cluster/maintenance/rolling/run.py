@@ -167,7 +167,7 @@ class RollingRestart:
 
     def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
         restart.wait(self.options.wait)
-        self._announce(report, "has restarted; waiting until it can be relied on")
+        self._announce(report, "has restarted")
         self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
         self._state.former_leaders.discard(report.node.address)
         self._admin.policy.restarted[report.node.address] = self.options.wait
@@ -304,7 +304,7 @@ class RollingRestart:
     def _announce(self, report: NodeReport, what: str) -> None:
         _log.info("%s: %s", report.node.address, what)
         place = list(self.reports).index(report.node.address) + 1
-        self._admin.listener.notice(f"[{place}/{len(self.reports)}] {report.name or report.node.address}: {what}")
+        self.options.narrate(f"[{place}/{len(self.reports)}] {report.name or report.node.address}: {what}")
 
 
 def _has_check(plan: Plan) -> bool:

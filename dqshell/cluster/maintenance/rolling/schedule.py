@@ -51,6 +51,11 @@ class Schedule:
         count = sum(len(plan.next_leaders) for plan in self.drains.values())
         return count if self.last_transfer is None else count + 1
 
+    @property
+    def at_worst(self) -> Standing:
+        """The votes during the restart that leaves the smallest reserve."""
+        return min((Standing(plan.meanwhile) for plan in self.drains.values()), key=lambda one: one.tolerates)
+
 
 def order_nodes(members: Members, pending: Collection[str], checks: bool, own: str = "") -> list[str]:
     """The order for the `pending` nodes. `own`: the node on this machine, whose restart may end the run."""

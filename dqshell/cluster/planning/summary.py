@@ -1,0 +1,44 @@
+"""Say in a few sentences what a plan changes. Its numbered steps and its arithmetic are in `Plan.lines`."""
+
+from __future__ import annotations
+
+from ...driver import VOTER
+from ...wording import counted, listed, plural
+from ..status.quorum import Standing
+from .plan import Plan, TransferStep
+
+
+def about_steps(plan: Plan, subject: str = "") -> list[str]:
+    """The steps in their order. `subject`: the address of a node that the sentence before was about."""
+    sentences: list[list[str]] = [[]]  # the clauses of each
+    for step in plan.steps:
+        if isinstance(step, TransferStep) and step.is_check:
+            if leaders := ", then to ".join(step.next_leaders):
+                sentences += [[f"move the leadership to {leaders}, to check that the other voters can commit"], []]
+        elif step.address == subject:
+            sentences[-1].append(str(step).replace(subject, "it"))
+        else:
+            sentences[-1].append(str(step))
+        subject = step.address
+    texts = [", then ".join(clauses) for clauses in sentences if clauses]
+    return [f"It will then {text}." if number else f"This will {text}." for number, text in enumerate(texts)]
+
+
+def about_tolerance(plan: Plan) -> str:
+    """How many voters may fail afterwards; "" if the plan does not change that, or loses the quorum."""
+    before, after = Standing(plan.before), Standing(plan.meanwhile)
+    if not after.works or (after.voters, after.tolerates) == (before.voters, before.tolerates):
+        return ""
+    away = [one.address for one in plan.after if one.id == plan.leaves or (one.drained and one.role == VOTER)]
+    if away:
+        return f"While {listed(away)} {plural(len(away), 'is', 'are')} down, {others_may_fail(after)}."
+    voters = f"Afterwards, the cluster has {counted(after.voters, 'voter')}"
+    if after.online < after.voters:
+        return f"{voters}, with {after.voters - after.online} offline, and {others_may_fail(after)}."
+    return f"{voters}, and {after.tolerates or 'none'} may fail."
+
+
+def others_may_fail(standing: Standing) -> str:
+    if standing.tolerates <= 0:
+        return "no other voter may fail"
+    return f"the cluster survives the failure of {counted(standing.tolerates, 'other voter')}"
