@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -45,15 +45,34 @@ def matches(function: Callable[..., Any], pattern: Any, found: Any, *flags: int)
     return bool(function(pattern, found, *flags)) or _wording.is_message(found, pattern)
 
 
+@pytest.fixture
+def _details(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Callable[[], list[str]]:
+    """The plans and timings that releases printed, and that now need -v. They come from a log, so stderr stays."""
+    from tests.cli import program
+
+    log = tmp_path_factory.mktemp("details") / "log"
+    log.touch()
+
+    def logged(words: Sequence[str]) -> Sequence[str]:
+        changes_members = {"add", "assign", "drain", "remove", "rolling-restart", "undrain"}.intersection(words)
+        return ["--log", str(log), *words] if changes_members and "--yes" in words else words
+
+    command = program.command
+    monkeypatch.setattr(program, "command", lambda *words, **more: command(*logged(words), **more))
+    monkeypatch.setattr(program, "run", lambda words, environment: run(logged(words), environment), raising=False)
+    return lambda: re.findall(r"detail: (?!asked).*", log.read_text("utf-8"))
+
+
 @pytest.fixture(autouse=True)
 def _without_wording(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     from tests.cli.program import Finished
 
     finish = Finished.__init__
+    details = request.getfixturevalue("_details")
 
     def note_stderr(run: Finished, *arguments: Any) -> None:
         finish(run, *arguments)
-        _wording.messages.append(run.stderr)
+        _wording.messages += [run.stderr, *details()]
 
     _wording.messages.clear()
     monkeypatch.setattr(Finished, "__init__", note_stderr)

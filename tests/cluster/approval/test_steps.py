@@ -64,7 +64,7 @@ def test_a_dead_voter_that_is_back_is_not_removed_on_the_earlier_answer(simulate
 
 
 @pytest.mark.parametrize("line", ["remove C", "assign C spare"])
-@pytest.mark.parametrize("roles", [{"D": VOTER}, {"C": STANDBY}, {"D": VOTER, "C": SPARE}], ids=str)
+@pytest.mark.parametrize("roles", [{"D": VOTER}, {"C": SPARE}, {"D": VOTER, "C": SPARE}], ids=str)
 def test_an_application_may_replace_a_dead_voter_during_the_question(simulated, line, roles):
     simulated.kill("C")
     talk = answer_yes(simulated, line, lambda: [simulated.assign(*change) for change in roles.items()])
