@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.framework.unknown_words import mistaken_database
 from dqshell.commands.framework.words import quoted, split_words
 from dqshell.system.shell_command import shell_command
 from tests.cli.program import within
@@ -116,14 +115,6 @@ def test_hostile_databases_tables_and_files(shell: Shell, tmp_path: Path) -> Non
     shell.run(f".use {quoted(HOSTILE)}\n\\copy {table} from '{HOSTILE.replace(SINGLE, 2 * SINGLE)}'\n")
     command = suggested(shell.errors, "dqshell import")
     assert words_of(command, tmp_path) == ["import", "--table", table, HOSTILE, HOSTILE]
-
-
-def test_a_hostile_word_instead_of_a_command(tmp_path: Path) -> None:
-    word = "transfer';$`\""
-    error = mistaken_database(word)
-    assert error is not None
-    command = suggested(str(error.advice), "dqshell sql")
-    assert words_of(command, tmp_path) == ["sql", word]
 
 
 def test_a_hostile_directory_of_a_sandbox(tmp_path: Path) -> None:

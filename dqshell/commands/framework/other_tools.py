@@ -16,20 +16,21 @@ from .unknown_words import FOREIGN_COMMANDS, probable_command
 
 DATABASE = "DATABASE"  # in a suggested line, the user has to put a name in its place
 
-# First words, and ours for them. `*` stands for the arguments that follow; without it, they are left out.
+# First words, and ours for them. `*` stands for the arguments that follow.
 _PHRASES = {
     "alarm list": "health",
+    "check config": "config check",
+    "cluster restore": "undrain *",  # in LXD, it ends an evacuation
     "cluster-info": "nodes",
     "config current-context": "config",
     "config get-contexts": "profiles",
     "config view": "config",
     "delete node": "remove *",
     "describe node": "describe *",
-    "endpoint hashkv": "compare",
-    "endpoint status": "nodes",
+    "endpoint hashkv": f"compare {DATABASE}",
     "handover": "transfer *",
-    "member promote": "assign * voter",
     "nodes list": "nodes",
+    "promote": "assign * voter",
     "ready": "health",
     "restart": "rolling-restart --help",
     "sandbox list": "sandbox status",
@@ -37,7 +38,7 @@ _PHRASES = {
     "snapshot restore": f"restore * {DATABASE}",
     "snapshot save": f"backup {DATABASE} *",
     "snapshot status": "backup --verify *",
-    "top": "kube top",
+    "stepdown": "transfer --away-from *",
     "undo": "history --help",
     "wait": "leader --wait 60",
 }
@@ -46,15 +47,19 @@ _PHRASES = {
 FLAGS = {
     **dict.fromkeys(("-x", "--expanded", "-E"), "-f vertical"),
     **dict.fromkeys(("-w", "-W"), "--watch"),
-    **dict.fromkeys(("-B", "--batch"), "-f tabs"),
+    **dict.fromkeys(("-B", "-N", "--skip-column-names"), "-f tabs"),
     **dict.fromkeys(("-A", "--no-align", "-t", "--tuples-only", "-At", "-tA"), "-f list"),
-    **dict.fromkeys(("-N", "--skip-column-names", "--no-header", "--no-headers", "--noheader"), "-f list"),
+    **dict.fromkeys(("--no-header", "--no-headers", "--noheader"), "-f list"),
     **dict.fromkeys(("-X", "--no-psqlrc", "--force", "--ignore-daemonsets", "-p"), ""),
     "--read-only": "--readonly",
     "--single-transaction": "--transaction",
 }
 
 _RUNS_SQL = ("connect", "exec", "execute", "open", "query", "run", "shell", "use")  # before a database
+_RUNS_SCRIPT = (*_RUNS_SQL, "apply", "load", "migrate", "read", "source")  # before a file
+_VERIFIES = ("check", "validate", "verify")
+_LOOKS = ("check", "get", "list", "ls", "show")
+_SUBJECTS = ("cluster", "endpoint", "member", "members", "node")  # other tools group their commands under these
 _DOT_COMMANDS = ("databases", "indexes", "schema", "tables")
 
 _HOST = ("-h", "-H", "--host", "--hostname")
@@ -71,20 +76,26 @@ def our_command(words: Sequence[str]) -> list[str]:
     if first == "help":  # help recovery
         topic = probable_command(rest[0]).partition(" ")[0]
         return [topic, "--help"] if topic in COMMANDS else ["--help"]
+    if first in _SUBJECTS:  # member remove 2; cluster list
+        return rest if rest[0] in COMMANDS else our_command(rest)
+    if first in _VERIFIES and os.path.isfile(rest[-1]):
+        return [] if rest[-1].endswith(".sql") else ["backup", "--verify", rest[-1]]
     return _as_sql(*words) or _as_command(*words)
 
 
 def _as_sql(first: str, second: str, *rest: str) -> list[str]:
     """A database and what is to be run on it, if the words seem to mean that."""
-    if second.endswith(".sql") or (os.path.isfile(second) and second not in COMMANDS):  # shop migration.sql
-        return [first, *(word for file in (second, *rest) for word in ("--read", file))]
+    if all(file.endswith(".sql") for file in (second, *rest)):
+        scripts = [word for file in (second, *rest) for word in ("--read", file)]
+        if first in _RUNS_SCRIPT:  # run migration.sql
+            return [DATABASE, *scripts]
+        return [] if probable_command(first) else [first, *scripts]  # shop migration.sql
     if first in _RUNS_SQL:  # query shop "SELECT 1"
         return [second, *rest]
     if first in _DOT_COMMANDS:  # schema shop
-        return [second, " ".join([f".{first}", *rest])]
-    if second in _DOT_COMMANDS:  # shop schema books
-        first = DATABASE if first in FOREIGN_COMMANDS else first  # show tables
-        return [first, " ".join([f".{second}", *rest])]
+        first, second = second, first
+    if second in _DOT_COMMANDS:  # shop schema books; show tables
+        return [DATABASE if first in _LOOKS else first, " ".join([f".{second}", *rest])]
     is_about_node = any(word.isdecimal() or is_address(word) for word in rest)
     is_unquoted = second.lower() in ("select", "show") or (second.lower() == "describe" and not is_about_node)
     if is_unquoted and rest and first not in FOREIGN_COMMANDS:  # shop show tables
@@ -94,20 +105,23 @@ def _as_sql(first: str, second: str, *rest: str) -> list[str]:
 
 def _as_command(first: str, second: str, *rest: str) -> list[str]:
     """One of our commands and its arguments, if the words seem to mean that."""
-    meant = probable_command(first)
-    if second in COMMANDS:  # shop backup copy.db; get nodes
-        arguments = list(rest)
-        kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
-        if not meant and first != "get" and "DATABASE" in kinds:
-            arguments.insert(kinds.index("DATABASE"), first)
-        return [second, *arguments]
-    if first == "get":  # get pods
-        return ["kube", "get", second, *rest]
-    if meant not in COMMANDS:
+    if first in _LOOKS:
+        shown = FOREIGN_COMMANDS.get(second, second)
+        if shown in ("config", "health", "history", "leader", "models", "nodes", "profiles", "size"):  # show members
+            return [shown, *rest]
+        return ["kube", "get", second, *rest] if first == "get" else []
+    if meant := probable_command(first):
+        is_mistyped = first not in FOREIGN_COMMANDS
+        # Other tools have other arguments, except for a node, as in `cordon 2`.
+        has_same_arguments = is_mistyped or meant in ("drain", "transfer", "undrain")
+        return [*meant.split(), second, *rest] if has_same_arguments else []
+    if second not in COMMANDS:
         return []
-    if COMMANDS[meant].load().positional:  # cordon 2
-        return [meant, second, *rest]
-    return [meant]  # member list
+    kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
+    if "DATABASE" in kinds:  # shop backup copy.db
+        place = kinds.index("DATABASE")
+        return [second, *rest[:place], first, *rest[place:]]
+    return [second] if second == "nodes" and not rest else []
 
 
 def our_phrase(words: Sequence[str]) -> list[str]:
@@ -115,8 +129,9 @@ def our_phrase(words: Sequence[str]) -> list[str]:
     for length in (2, 1):
         if ours := _PHRASES.get(" ".join(words[:length])):
             before, star, behind = ours.partition("*")
-            arguments = words[length:] if star else ()
-            return [*before.split(), *arguments, *behind.split()]
+            arguments = () if ours.endswith("--help") else words[length:]
+            if star or not arguments:
+                return [*before.split(), *arguments, *behind.split()]
     return []
 
 

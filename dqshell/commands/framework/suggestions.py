@@ -23,15 +23,18 @@ from .catalog import COMMANDS, split, take_word
 from .options import is_address, is_to_be_run, sql_options
 from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers
 from .parsing import Command, options_of, peek, takes_value
+from .unknown_words import FOREIGN_COMMANDS, probable_command
 
 _MAX_REPAIRED_MISTAKES = 6
+_NO_GUESS = "dqshell --help lists all commands."
 
 # What other tools call an option, by our name for it.
 _ALIASES = {
-    "read": ("file", "init", "input", "i", "script", "source"),
+    "read": ("file", "from", "input", "i", "script", "source"),
     "output": ("file", "o", "out", "outfile", "output", "to", "dir", "result-file"),
-    "directory": ("dir", "data-dir", "datadir", "path"),
-    "servers": ("endpoint", "endpoints", "host", "hosts", "server", "url"),
+    "directory": ("dir", "data-dir", "datadir"),
+    "servers": ("addr", "address", "endpoint", "endpoints", "host", "hosts", "server", "url"),
+    "table": ("t",),
     "execute": ("command", "query", "sql"),
     "cluster": ("context", "profile", "scope"),
     "ca": ("cacert", "ca-cert", "certificate-authority", "ssl-ca"),
@@ -42,7 +45,6 @@ _ALIASES = {
 }
 _DATABASE = ("d", "D", "db", "dbname", "database")
 _LOGIN = ("u", "U", "user", "username", "password")  # dqlite has no users
-_FORMATS = {"wide": "table", "yaml": "json"}  # the nearest that we have
 _NODE = ("address", "candidate", "id", "member", "node", "to")
 
 
@@ -57,6 +59,8 @@ def probable_words(typed: Sequence[str]) -> list[str] | None:
     name, _ = split(typed)
     flags = {flag for option in COMMANDS[name].load().options for flag in option.opts}
     mended = _repaired(with_servers(typed, {"-h", "-H", *flags}))
+    if mended and "--read" in mended and any(word.startswith(".dump") for word in typed):  # pg_dump writes its --file
+        return None
     return None if mended == list(typed) else mended
 
 
@@ -68,24 +72,27 @@ def mistaken_words(
     `typed` is the whole command line, whose options stay in the line that is suggested.
     """
     better = our_command(words)
+    first, second = words[:2]
+    message = f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL"
     if not better:
-        return None
+        if os.path.isfile(second):
+            advice = "--read runs a script, import loads a table, and restore loads a backup."
+            return ConfigurationError(message, advice=advice)
+        names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
+        return ConfigurationError(message, advice=_NO_GUESS) if names_command else None
     options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
         options.remove(word)
     line = _repaired_or_help([*reversed(options), *better], _MAX_REPAIRED_MISTAKES) or better
     # A guess at the database is only harmless for a command that changes nothing.
-    if better[:2] == ["backup", DATABASE]:
+    if better[0] in ("backup", "compare"):
         line = [usual_database() if word == DATABASE else word for word in line]
-    return ConfigurationError(
-        f"{shortened(words[0])!r} is not a command, and {shortened(words[1])!r} is not SQL",
-        advice=f"Type: {exact_command('dqshell', *line)}",
-    )
+    return ConfigurationError(message, advice=f"Type: {exact_command('dqshell', *line)}")
 
 
 def nothing_to_do(word: str) -> ConfigurationError:
     """The error for a word that is neither a command nor a database, and came without SQL."""
-    advice = "dqshell --help lists all commands."
+    advice = _NO_GUESS
     if ours := our_phrase([word]):
         GIVEN.values.pop("settings", None)  # a guess must not get --no-readonly
         advice = f"Type: {shell_command('dqshell', *ours)}"
@@ -174,12 +181,20 @@ def _option_replaced(command: Command, words: list[str], wrong: str, has_room: b
         return
     if len(name) > 1 and any(f"-{name}" in param.opts for param in command.params):
         yield [*before, wrong[1:], *behind]  # sqlite3 spells it with one dash
-    if wrong in FLAGS and set(behind[:1]).isdisjoint(MODE_NAMES):  # etcdctl's -w is followed by a format
+    if _is_foreign_flag(command, wrong, behind):
         yield [*before, *_our_flag(wrong, words), *behind]
     elif equals:
         yield from _value_placed(command, name, value, (before, behind), has_room)
     elif behind and not behind[0].startswith("-"):
         yield from _value_placed(command, name, behind[0], (before, behind[1:]), has_room)
+
+
+def _is_foreign_flag(command: Command, flag: str, behind: Sequence[str]) -> bool:
+    """Whether this is another tool's option without a value, and ours for it means the same to the command."""
+    if flag not in FLAGS or (behind and behind[0] in MODE_NAMES):  # etcdctl's -w is followed by a format
+        return False
+    # For import and export, -f is the format of the file.
+    return not (FLAGS[flag].startswith("-f") and command.name in ("import", "export"))
 
 
 def _our_flag(flag: str, words: Sequence[str]) -> list[str]:
@@ -200,26 +215,26 @@ def _value_placed(
         return
     if has_room and name in _DATABASE and _begins_with_database(command):
         yield [value, *before, *behind]
-    if has_room and _is_an_argument(command, name, value):
+    if has_room and _is_an_argument(command, name):
         yield [*before, value, *behind]
-    names, value = _our_options(command, name, value)
+    names, value = _our_options(name, value)
     yield from ([*before, flag, value, *behind] for flag in _flags_named(command, names))
 
 
-def _is_an_argument(command: Command, name: str, value: str) -> bool:
+def _is_an_argument(command: Command, name: str) -> bool:
     """Whether the command takes as an argument the file or node that other tools take as the option `name`."""
-    if "FILE" in command.arguments and (_is_file(value) or name in _ALIASES["output"]):
-        return True
+    if "FILE" in command.arguments:  # a command that changes the cluster reads its file, and the others write it
+        return name in _ALIASES["read" if command.changes else "output"]
     return name in _NODE and _takes_a_node(command)
 
 
-def _our_options(command: Command, name: str, value: str) -> tuple[list[str], str]:
+def _our_options(name: str, value: str) -> tuple[list[str], str]:
     """The names of our options that another tool's option may stand for, and its value as they take it."""
     if value in MODE_NAMES:
         return ["format"], value
-    if value in _FORMATS and name in ("o", "output"):
-        return ["format"], _FORMATS[value]
-    if _are_servers(value) and (name in _ALIASES["servers"] or not _takes_a_node(command)):
+    if value == "wide" and name in ("o", "output"):
+        return ["format"], "table"
+    if _are_servers(value) and name in _ALIASES["servers"]:
         return ["servers"], re.sub(r"https?://", "", value)
     return [ours for ours, theirs in _ALIASES.items() if name in theirs and ours != "servers"], value
 

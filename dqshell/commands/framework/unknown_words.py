@@ -14,18 +14,19 @@ from .options import VERBS, is_address, is_to_be_run
 _DIGITS = "0123456789"
 INVISIBLE = "The input has an invisible character, as text from a web page or a chat often has. Delete it."
 
-# Commands of patronictl, etcdctl and similar tools, and ours for each.
+# Commands of patronictl, etcdctl and similar tools, and ours for each; "" if we have nothing that does the same.
 FOREIGN_COMMANDS = {
     **dict.fromkeys(("status", "list", "ls", "members", "member", "topology", "show", "cluster", "info"), "nodes"),
-    **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown", "promote"), "transfer"),
+    **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown"), "transfer"),
     **dict.fromkeys(("endpoint", "check", "ping", "alarm"), "health"),
-    **dict.fromkeys(("maintenance", "pause", "cordon", "evacuate"), "drain"),
-    **dict.fromkeys(("resume", "reinit", "uncordon"), "undrain"),
+    **dict.fromkeys(("maintenance", "cordon", "evacuate"), "drain"),
+    "uncordon": "undrain",
+    "promote": "assign NODE voter",
     **dict.fromkeys(("snapshot", "save"), "backup"),
     **dict.fromkeys(("shell", "connect", "open", "query", "exec"), "sql DATABASE"),
     "version": "--version",
     **{name: f"sql DATABASE .{name}" for name in ("databases", "tables")},
-    "completion": "completion bash",
+    **dict.fromkeys(("pause", "resume", "reinit"), ""),
 }
 # Other words that are typed at a prompt.
 _HINTS = {
@@ -42,7 +43,12 @@ _HINTS = {
 
 def probable_command(word: str) -> str:
     """The command of the command line that an unknown word probably means, or ""."""
-    return FOREIGN_COMMANDS.get(word.lower()) or _closest(word.lower(), COMMANDS)
+    return FOREIGN_COMMANDS.get(word.lower()) or _closest_command(word.lower(), COMMANDS)
+
+
+def _closest_command(word: str, commands: Iterable[str]) -> str:
+    """A word with another first letter is another word: `move` is no mistake for `remove`."""
+    return _closest(word, [name for name in commands if name[0] == word.lstrip("./:")[:1]])
 
 
 def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
@@ -54,7 +60,7 @@ def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
 
 def is_no_sql(argument: str) -> bool:
     """Whether this argument is a single word that cannot be a whole statement."""
-    if argument.upper() == "SELECT":  # the quotes around a query were forgotten
+    if argument.upper() in ("SELECT", "UPDATE", "DELETE"):  # forgotten quotes, or as in `member update`
         return True
     is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", argument) and not is_to_be_run(f"{argument} x")
     return bool(is_word) and argument.upper() != "END"
@@ -62,13 +68,13 @@ def is_no_sql(argument: str) -> bool:
 
 def how_to_complete(shell: str) -> str:
     if shell not in ("bash", "zsh", "fish"):
-        return "Tab works in bash, zsh and fish. For the line that sets it up, type: dqshell completion bash"
+        return "Tab works only in bash, zsh and fish."
     command = f"_DQSHELL_COMPLETE={shell}_source dqshell"
     if shell == "fish":
         line = f"{command} | source"
     else:
         line = f'eval "$({command})"'
-    return f"Put this into your shell's start file: {line}"
+    return f"To set up Tab, put this line into the start file of {shell}: {line}"
 
 
 def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:
@@ -81,13 +87,13 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     if is_address(word):
         advice = f"Type: {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
-    if meant := probable_command(word) or _probable_database(word, known):
-        create = shell_command("dqshell", "sql", "--", word)
-        return ConfigurationError(
-            f"{word!r} is neither a command nor a database",
-            advice=f"Did you mean {meant}? For a new database of that name: {create}",
-        )
-    return None
+    if word == "completion":
+        advice = how_to_complete(os.path.basename(os.environ.get("SHELL", "bash")))
+    elif meant := probable_command(word) or _probable_database(word, known):
+        advice = f"Did you mean {meant}? To create a database instead, put the word sql before its name."
+    else:
+        return None
+    return ConfigurationError(f"{word!r} is neither a command nor a database", advice=advice)
 
 
 def _probable_database(word: str, known: Sequence[str]) -> str:
@@ -119,10 +125,10 @@ def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
     if name in _HINTS:
         return _HINTS[name]
     command = name if name in commands else FOREIGN_COMMANDS.get(name, "")
-    if command not in commands:
+    if command.partition(" ")[0] not in commands:
         if verb := _closest(word.upper(), sorted(VERBS)):
             return f"Did you mean {verb}?"
-        command = _closest(name, commands)
+        command = _closest_command(name, commands)
     if command:
         return f"Did you mean .{command}? .help lists the commands."
     return "Commands begin with a dot, and .help lists them. SQL ends with a semicolon."
