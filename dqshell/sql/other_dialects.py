@@ -40,9 +40,9 @@ _SQLITE = r"(?i)PRAGMA\b|BEGIN\s+TRANSACTION\b"
 # Most scripts have none of these at their beginning, and need no closer look.
 _MARKS = (b"`", b"--", b"/*", b"#", b"ENGINE", b"TABLES", b"SET ", b"PRAGMA", b"TRANSACTION")
 
-# Signs in the first lines of a script that has failed.
+# Signs in the first lines of a script that has failed. Backticks alone are none, because SQLite accepts them.
 _SIGNS = {
-    "MySQL": r"ENGINE\s*=|^SET NAMES |^(INSERT|REPLACE) INTO `",
+    "MySQL": r"\)\s*ENGINE\s*=|^SET NAMES |^INSERT IGNORE |^(INSERT|REPLACE) INTO `.*[(,]\s*(b|_binary )'",
     "PostgreSQL": r"pg_catalog\.|^COPY .* FROM stdin;|^\\restrict ",
     "SQL Server": r"^GO\s*$|\[dbo\]|^SET ANSI_NULLS",
 }
@@ -122,10 +122,14 @@ def _has_escapes(sql: str) -> bool:
 
 def _foreign_script_error(application: str, line: int, is_first: bool) -> UnreadableScript:
     subject = "this script is" if is_first else "the rest of this script is"
+    message = f"{subject} for {application}, and was not run: SQLite would misread it"
+    return UnreadableScript(message, line, _how_to_import(application))
+
+
+def _how_to_import(application: str) -> str:
     export, arguments = _ADVICE[application]
     command = shell_command("dqshell", "import", *arguments.split())
-    advice = f"Create the tables manually, export their rows ({export}), and run: {command}"
-    return UnreadableScript(f"{subject} for {application}, and was not run: SQLite would misread it", line, advice)
+    return f"Create the tables manually, export their rows ({export}), and run: {command}"
 
 
 def _application_with_signs(signs: dict[str, str], text: str) -> str:
@@ -137,8 +141,10 @@ def _application_with_signs(signs: dict[str, str], text: str) -> str:
 
 def advice_for(script: str) -> str | None:
     """Advice for a failed script that begins like this; None if it may be for SQLite."""
+    if re.search(r"(?im)^PRAGMA\b", script):
+        return None
     header = re.match(_LEADING, script)[0]  # type: ignore[index]  # always matches
     application = _application_with_signs(_HEADERS, header) or _application_with_signs(_SIGNS, script)
     if application:
-        return f"This is a script for {application}, which has a different SQL. {_ADVICE[application]}"
+        return f"This is a script for {application}, which has a different SQL. {_how_to_import(application)}"
     return None

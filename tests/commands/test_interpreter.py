@@ -395,7 +395,13 @@ def test_a_write_that_may_be_cut_off_is_not_run(shell: Shell) -> None:
 )
 def test_a_script_for_another_database_is_named(script: str, application: str, shell: Shell) -> None:
     shell.run(script)
-    assert shell.errors == Facts("hint", f"script for {application}")
+    assert shell.errors == Facts("hint", f"script for {application}", "run: dqshell import")
+
+
+@pytest.mark.parametrize("line", ["INSERT INTO `orders` VALUES (1);", "UPDATE orders SET engine = 1;"])
+def test_a_mistake_in_a_script_for_sqlite_is_not_blamed_on_mysql(line: str, shell: Shell) -> None:
+    shell.run(f"CREATE TABLE `orders` (engine);\n{line}\nSELECT * FROM `ordres`;\n")
+    assert "hint: Did you mean orders?" in shell.errors
 
 
 def test_nothing_of_a_dump_of_mysql_is_run(shell: Shell) -> None:
