@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
 from typing import Any
 
@@ -25,6 +26,15 @@ class GivenServers:
         self.file = file  # the cluster.yaml that they come from, or ""
         self.listed: dict[int, str] = {}  # the addresses in that file, by id
         self.flaws: list[str] = []  # a sentence for each inconsistency in that file
+
+
+def with_file_scheme(text: str, base: str = "") -> str:
+    """The text as `read` takes it: a plain path, which begins at the directory `base`, gets its `file://`."""
+    if ":" in text:  # every address has one, so no file can take the place of a server
+        return text
+    path = os.path.join(base, os.path.expanduser(text))
+    # The suffix also tells a file in a directory that only root may enter.
+    return f"file://{path}" if path.endswith(".yaml") or os.path.isfile(path) else text
 
 
 def read(text: str) -> GivenServers:

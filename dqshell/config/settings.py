@@ -62,6 +62,8 @@ class ChosenSettings:
             beside_dsn = {key: value for key, value in values.items() if key != "servers"}
             set_by = dict.fromkeys(in_dsn, "servers") | set_by
             values = {**in_dsn, **beside_dsn}
+        elif isinstance(text, str):
+            values = {**values, "servers": servers.with_file_scheme(text, base)}
         ignored: set[str] = set()
         if self._trust:  # so a --pin, for example, replaces the `ca` of the file, and is not added to it
             ignored = _TRUST - self._trust

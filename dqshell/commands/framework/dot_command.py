@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from inspect import getdoc
@@ -23,7 +24,7 @@ from ...system.progress import ignore
 from ...system.shell_command import shell_command
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import VERBS, dot_option
-from .parsing import Values, given_options, long
+from .parsing import PathKind, Values, given_options, long
 from .words import split_words
 
 
@@ -137,7 +138,7 @@ class DotCommandSpec:
         return split_words(rest, self.name)
 
     def given(self, words: Sequence[str], notice: Callable[[str], object] = ignore) -> tuple[Values, Sequence[str]]:
-        """Separate the options from the arguments. Raises InterfaceError."""
+        """Separate the options from the arguments, and expand `~/` in paths. Raises InterfaceError."""
         options: Values = {}
         if self.options:
             before = "FILE..." in self.arguments
@@ -145,6 +146,11 @@ class DotCommandSpec:
         required = [word for word in self.arguments.split() if not word.startswith("[")]
         if not len(required) <= len(words) <= self.most:
             raise self.misused()
+        for name in options.keys() & {str(option.name) for option in self.options if isinstance(option.type, PathKind)}:
+            value = options[name]
+            options[name] = tuple(map(_with_home, value)) if isinstance(value, tuple) else _with_home(value)
+        if words and self.kinds[0].startswith("FILE"):  # no command has its file in another place
+            words = [_with_home(words[0]), *words[1:]]
         return options, words
 
     def misused(self) -> InterfaceError:
@@ -158,6 +164,11 @@ class DotCommandSpec:
             raise Refused(f".{self.name} refused: this session is read-only", advice=advice)
         with shell.console.agreeing(bool(options.pop("yes", False))):
             return self.action(shell, *arguments, **options) is not False
+
+
+def _with_home(path: str) -> str:
+    """The path with the home directory in place of `~/`, unless a directory really has the name `~`."""
+    return os.path.expanduser(path) if path.startswith("~/") and not os.path.isdir("~") else path
 
 
 DECLARED: dict[str, DotCommandSpec] = {}

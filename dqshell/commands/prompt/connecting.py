@@ -24,7 +24,7 @@ def connect_to(shell: Shell, target: str, database: str | None) -> None:
 
 def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> None:
     """Go to other servers, which may be a DSN, with the settings of the present cluster."""
-    given: dict[str, Setting] = {"servers": addresses}
+    given: dict[str, Setting] = {"servers": servers.with_file_scheme(addresses)}
     if addresses.startswith(servers.SCHEME):
         given = servers.read_dsn(addresses, ".connect")
     if others := given.keys() - {"servers", "database"}:

@@ -104,8 +104,9 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
     """Connect now, or switch to another cluster.
 
     CLUSTER is the name of a cluster in the configuration file, which brings its own settings, but not its startup
-    commands. It can also be addresses, as for -s. These are reached with the present settings and certificates. In
-    both cases, a read-only session stays read-only, and --no-create and the time limits that you have typed still hold.
+    commands. It can also be addresses or a cluster.yaml, as for -s. These are reached with the present settings and
+    certificates. In both cases, a read-only session stays read-only, and --no-create and the time limits that you have
+    typed still hold.
 
     Examples:
       .connect
