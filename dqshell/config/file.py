@@ -212,7 +212,7 @@ def _describe_value(value: object) -> str:
         return "a list"
     if isinstance(value, bool):
         return str(value).lower()  # as TOML writes it
-    text = repr(value)
+    text = repr(value) if isinstance(value, str) else str(value)
     if len(text) > 40:
         return f"{text[:37]}..."
     return text

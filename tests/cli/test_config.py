@@ -219,3 +219,19 @@ def test_at_a_terminal_the_only_cluster_on_this_machine_is_offered(
         assert "there is a Juju controller on this machine, which is -C juju" in screen.lines[-1]
         screen.type(f"{answer}\r")
         screen.wait_for(lambda: any(line.startswith(expected) for line in screen.lines), "the answer")
+
+
+def test_the_sample_in_the_help_names_a_cluster_that_profiles_points_to(tmp_path: Path) -> None:
+    path, sample = within("config", "--help").stdout.partition(" into ~/")[2].split(":\n", 1)
+    file = tmp_path / path
+    file.parent.mkdir(parents=True)
+    file.write_text(sample.partition("\n\n")[0])
+    assert "clusters.prod|database|library|" in within("-C", "prod", "config", HOME=str(tmp_path)).stdout
+    assert within("profiles", HOME=str(tmp_path)).stderr == Facts("-C", "prod")
+    file.write_text("[")
+    assert within("profiles", HOME=str(tmp_path)).code == 0
+
+
+def test_a_wrong_value_is_shown_as_the_file_has_it(tmp_path: Path) -> None:
+    (tmp_path / "config.toml").write_text("[clusters.a]\nwait = 00:00:30\n")
+    assert within("config", "check", DQSHELL_CONFIG=str(tmp_path / "config.toml")).stdout.endswith("not 00:00:30\n")

@@ -91,3 +91,10 @@ def test_a_sandbox_that_cannot_start_is_a_warning(tmp_path: Path, launcher_words
     found, _, code = findings(TMPDIR=str(tmp_path), DQSHELL_TEST_LAUNCHER=launcher_words)
     assert (found["sandbox"], code) == (("warning", Facts(fact)), 0)
     assert not list(tmp_path.glob("dqshell-sandbox-*"))
+
+
+def test_the_cluster_of_the_environment_is_not_left_out_in_silence(tmp_path: Path) -> None:
+    _, stderr, code = findings(XDG_STATE_HOME=str(tmp_path), DQSHELL_SERVERS=NOBODY)
+    assert (stderr, code) == (Facts("cluster", "not checked"), 0)
+    done = dqshell(*stderr.rpartition(": dqshell")[2].split(), DQSHELL_SERVERS=NOBODY)
+    assert done.stdout + done.stderr == Facts(NOBODY, "connection refused")

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.cli.program import within
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.repl.terminal import CTRL_D, ENTER, Terminal
@@ -44,6 +45,8 @@ def test_a_newcomer_kills_the_leader_and_watches(free_port: int, tmp_path: Path)
         assert len(list(tmp_path.glob("dqshell-sandbox-*"))) == 1
         assert len(node_processes(free_port)) == 3
         terminal.run("CREATE TABLE t (a); INSERT INTO t VALUES ('before');")
+        words = terminal.text.partition("another terminal:")[2].split()[1:4]
+        assert within(*words, "SELECT * FROM t").stdout == "before\n"
         status = terminal.run(".status")
         assert [line.split("|")[5].strip() for line in status[3:6]] == ["running"] * 3
         assert terminal.run(".kill 1") == [f"notice: node 1 (127.0.0.1:{free_port}) was killed"]

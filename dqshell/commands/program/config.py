@@ -24,6 +24,13 @@ def config(call: Call) -> Result:
     """Show the settings for the selected cluster, and where each comes from: an option, a variable, a line of a
     configuration file, or a profile. `config check` looks for mistakes in the files.
 
+    To name a cluster for -C, put this into ~/.config/dqshell/config.toml:
+      [clusters.prod]
+      servers = ["10.0.0.1:9001", "10.0.0.2:9001"]
+      database = "library"
+
+    For all users, and under sudo, the file is /etc/dqshell/config.toml. `man dqshell-config` describes all settings.
+
     Examples:
       dqshell config
       dqshell -C prod config
@@ -99,7 +106,7 @@ def check(call: Call) -> Result:
 @message_options
 def profiles(call: Call) -> Result:
     """Show which applications, such as MicroK8s or LXD, have a cluster on this machine, and why others were not found.
-    Choose one with -C NAME.
+    Choose one with -C NAME. To give another cluster a name, see `dqshell config --help`.
 
     Examples:
       sudo dqshell profiles
@@ -115,4 +122,17 @@ def profiles(call: Call) -> Result:
         except Denied as error:
             state, reason = "permission denied", f"{error} (try sudo)"
         rows.append((profile.name, state, *map(values.get, ("servers", "transport", "database")), reason))
+    _tell_of_named_clusters(call)
     return Result.table(("name", "state", "servers", "transport", "database", "reason"), rows)
+
+
+def _tell_of_named_clusters(call: Call) -> None:
+    try:
+        configuration = settings.load(call.environment.variables)
+    except ConfigurationError as error:  # the profiles do not depend on the file
+        call.console.notice(error.message)
+        return
+    if configuration is not None and configuration.clusters:
+        call.console.notice(f"-C also takes the names in the configuration file: {', '.join(configuration.clusters)}")
+    elif call.console.is_for_a_person:
+        call.console.notice("to give a cluster of your own a name for -C, see: dqshell config --help")

@@ -85,14 +85,14 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             f"{', '.join(cluster.addresses)} are running, with an empty database '{DATABASE}'; "
             "they end with this shell. Try .nodes, or .kill 1"
         )
-        if tls:
-            console.notice(f"to connect from another terminal: {_words_that_connect(cluster)}")
+        console.notice(f"to connect from another terminal: {_words_that_connect(cluster)}")
         return sql.feed(interpreter, sql_call, [])
 
 
 def _words_that_connect(cluster: Sandbox) -> str:
-    """The command that opens a shell on this sandbox, which uses TLS."""
-    return shell_command("dqshell", "-s", ",".join(cluster.addresses), "-c", cluster.cert, "-k", cluster.key, DATABASE)
+    """The command that opens a shell on this sandbox."""
+    tls = ["-c", cluster.cert, "-k", cluster.key] if cluster.tls else []
+    return shell_command("dqshell", "-s", ",".join(cluster.addresses), *tls, DATABASE)
 
 
 def playground(directory: str) -> dict[str, DotCommand]:
