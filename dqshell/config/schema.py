@@ -188,7 +188,7 @@ CLUSTER = _table(
     Key(
         "servers",
         SERVERS,
-        "where the cluster is: host:port,..., file:///path/cluster.yaml, or dqlite://host:port,.../database?cert=...",
+        "host:port,..., the path of a cluster.yaml, or dqlite://host:port,.../database?cert=...",
         variable="DQSHELL_SERVERS",
     ),
     Key("database", TEXT, "the default database", variable="DQSHELL_DATABASE"),
@@ -201,7 +201,7 @@ CLUSTER = _table(
     ),
     Key("cert", PATH, "TLS: the client's certificate, PEM", variable="DQSHELL_CERT"),
     Key("key", PATH, "TLS: its private key, PEM", variable="DQSHELL_KEY"),
-    Key("ca", PATH, "TLS: trust this certificate or authority (PEM); by default, the client's own certificate"),
+    Key("ca", PATH, "TLS: trust this certificate or authority (PEM). The default is the client's own certificate"),
     Key("pin", PIN, "TLS: accept only this certificate, regardless of names and dates: PEM, or its SHA-256"),
     Key("server_name", TEXT, "TLS: the name in the nodes' certificates, if it is not that of their host"),
     Key("insecure", FLAG, "TLS: trust any server", False),

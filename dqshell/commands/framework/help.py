@@ -12,12 +12,17 @@ from ...errors import EXIT_CODE_MEANINGS
 from .catalog import COMMANDS, CommandEntry
 from .dot_command import DotCommandSpec
 from .footprint import in_words
-from .options import connection_options
+from .options import connection_options, sql_options
 from .parsing import is_among, long, options_of
 
 _MAX_WIDTH_COLUMNS = 100  # longer lines are hard to read
 _MIN_WIDTH_COLUMNS = 40
 _SELDOM_USED_GROUP = "Also"  # the group of commands that are only named
+# The options that the help of `sql` only names.
+_SELDOM_USED_OPTIONS = (
+    "--busy-timeout --idle-timeout --unsafe --via --transport --pin --server-name --insecure --no-readonly --trace "
+    "--trace-values"
+).split()
 _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
 # The commands in these folders of dqshell/commands have a man page of their own.
@@ -106,9 +111,14 @@ def _write_section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[s
 
 
 def _option_row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
-    """An option and its help. An empty default is none, though recent releases of click show it."""
+    """An option and its help. Of an option that many commands share, that is the first sentence and the default."""
     row = option.get_help_record(ctx)
-    return row and (row[0], row[1].removesuffix('  [default: ""]'))
+    if row is None or (ctx.command.name == "sql" and option.opts[0] in _SELDOM_USED_OPTIONS):
+        return None
+    usage, text = row
+    if is_among(option, sql_options):
+        text = re.sub(r"(?<!\.)\. .*?(?=  \[default|$)", "", text)
+    return usage, text.removesuffix('  [default: ""]')  # recent releases of click show an empty default
 
 
 def overview(width: int) -> str:
@@ -133,7 +143,7 @@ def explanation(entry: CommandEntry, width: int) -> str:
     ctx = click.Context(command, show_default=True)
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
-    summary, examples, details = split_text(command.text)
+    summary, examples, _ = split_text(command.text)
     _write_paragraphs(page, f"{summary}\n\n{examples}")
     if footprint := in_words(entry.name):
         with page.section("Effects on the cluster"):
@@ -145,13 +155,20 @@ def explanation(entry: CommandEntry, width: int) -> str:
     if entry.name == "sql":
         title = "For the connection and messages, also of other commands"
         _write_section(page, title, [_option_row(option, ctx) for option in shared])
+        with page.section("More options, which `man dqshell` explains"):
+            page.write_text(", ".join(_SELDOM_USED_OPTIONS))
     elif shared:
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
     subcommands = [other for other in COMMANDS.values() if f"{entry.name} " in other.name]
     _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])
-    if details:
-        page.write(f"\nFor details and special cases: man {man_page_of(entry)}\n")
+    page.write(_pointer_to_details(entry))
     return page.getvalue()
+
+
+def _pointer_to_details(entry: CommandEntry) -> str:
+    """The last line of a command's help, if the man page says more."""
+    _, _, details = split_text(entry.load().text)
+    return f"\nFor details and special cases: man {man_page_of(entry)}\n" if details else ""
 
 
 def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str]:
@@ -171,4 +188,6 @@ def dot_explanation(command: DotCommandSpec, width: int) -> list[str]:
     page.write(f"{command.usage}\n")
     _write_paragraphs(page, command.text)
     _write_section(page, "Options", [(long(option), option.help) for option in command.options if option.help])
+    if (entry := COMMANDS.get(command.name)) and entry.at_prompt:
+        page.write(_pointer_to_details(entry))
     return page.getvalue().splitlines()

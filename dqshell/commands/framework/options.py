@@ -1,4 +1,7 @@
-"""Define the options that many commands share, as decorators, and read the value of -f."""
+"""Define the options that many commands share, as decorators, and read the value of -f.
+
+--help shows only the first sentence of the help of each of `sql_options`. The man page has all of it.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from ...config import schema as setting_types
 from ...config.schema import CLUSTER as SETTINGS
 from ...config.schema import SECONDS
 from ...errors import InterfaceError
-from ...render.settings import MODE_NAMES, Settings
+from ...render.settings import Settings
 from ...system.shell_command import shell_command
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, Kind, PathKind, given_options, together
 from .words import split_words
@@ -156,13 +159,13 @@ cluster_option = click.option(
     "-C",
     "--cluster",
     type=Kind("CLUSTER"),
-    help="a cluster by its name: one of the configuration file, or one that `dqshell profiles` shows (DQSHELL_CLUSTER)",
+    help="a cluster by its name, as `dqshell profiles` shows it (DQSHELL_CLUSTER)",
 )
 format_option = click.option(
     "-f",
     "--format",
     type=Kind("MODE", _read_mode),
-    help=f"how results look, as for .mode: {', '.join(sorted(MODE_NAMES))}, or a format of the tabulate library",
+    help="table, csv, json, list, line, markdown and others. The formats are those of .mode",
 )
 directory_option = click.option(
     "--directory",
@@ -178,8 +181,8 @@ busy_timeout_option = _setting_option("--busy-timeout SECONDS")
 statement_timeout_option = click.option(
     "--statement-timeout",
     type=Kind("SECONDS", SECONDS.parse),
-    help="stop waiting for a statement after this time; the node may keep running it  [default: no limit, but a "
-    "script gives up after 600 s without any answer]",
+    help="stop waiting for a statement after this time; the node may keep running it. By default, there is no limit, "
+    "but a script gives up after 600 s without any answer",
 )
 fresh_option = _setting_option("--fresh")
 exactly_once_option = _setting_option("--exactly-once")
@@ -204,15 +207,13 @@ sqlite3_options = together(
 )
 message_options = together(
     sqlite3_options,
-    click.option(
-        "--errors", type=one_of("text|json"), help="how errors look on stderr: text, or json, one object a line"
-    ),
+    click.option("--errors", type=one_of("text|json"), help="how errors look on stderr. With json, each is one line"),
     click.option("-q", "--quiet", is_flag=True, help="print only errors, warnings, and notices that data may be lost"),
     click.option(
         "-v",
         "--verbose",
         is_flag=True,
-        help="print which nodes were asked, and what was retried; -vv adds the debug log",
+        help="print which nodes were asked, and what was retried. With -vv, also print the debug log",
     ),
     click.option("--log", type=_MESSAGE_FILE, help="append all messages to this file, with the time"),
     click.option(
@@ -253,7 +254,7 @@ sql_options = together(
     connection_options,
     output_options,
     click.option(
-        "-e", "--execute", type=Kind("SQL"), multiple=True, help="run this SQL or dot-command, then exit; repeatable"
+        "-e", "--execute", type=Kind("SQL"), multiple=True, help="run this SQL or dot-command and exit; repeatable"
     ),
     directory_option,
     click.option(
@@ -262,28 +263,28 @@ sql_options = together(
         help="with --directory: the databases as they were then, after an entry or at a time",
     ),
     click.option(
-        "--read", type=FILE_OR_STREAM, multiple=True, help="run this script (- is stdin), then exit; repeatable"
+        "--read", type=FILE_OR_STREAM, multiple=True, help="run this script and exit; repeatable. The file - is stdin"
     ),
     click.option(
         "--param",
         type=Kind("NAME=VALUE", parameter),
         multiple=True,
-        help="a value for :NAME, @NAME or $NAME in statements (or for ?N). VALUE is taken as text, unless it is a "
+        help="a value for :NAME, @NAME, $NAME or ?N in the SQL. VALUE is taken as text, unless it is a "
         "plain number (7 or 1.5, but not 007) or an SQL literal ('text' or x'blob'). "
         "NAME:text=VALUE is always text, and NAME:null is NULL",
     ),
-    click.option("--transaction", is_flag=True, help="run all statements in one transaction: all are applied, or none"),
+    click.option("--transaction", is_flag=True, help="run all statements in one transaction. All are applied, or none"),
     click.option(
         "--resume-from",
         type=Kind("N", setting_types.number(1, of=int).parse),
         default=1,
-        help="begin with the Nth statement of the input, if the earlier ones can be skipped exactly",
+        help="begin with the Nth statement of the input. This works only if the earlier ones can be skipped exactly",
     ),
-    click.option("--keep-going", is_flag=True, help="go on after an error; the exit code is that of the first one"),
+    click.option("--keep-going", is_flag=True, help="go on after an error. The exit code is that of the first one"),
     busy_timeout_option,
     _setting_option("--idle-timeout SECONDS"),
     statement_timeout_option,
-    click.option("--no-create", is_flag=True, help="fail if the database does not exist, instead of creating it"),
+    click.option("--no-create", is_flag=True, help="fail instead of creating a missing database"),
     fresh_option,
     exactly_once_option,
     click.option("--unsafe", is_flag=True, help="also send statements that are known to crash servers"),

@@ -46,12 +46,8 @@ _LINES_PER_LIST = 5  # in each list for people
 def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
     """Show why Kubernetes is stuck, or why its database is large or busy, and what to do about it.
 
-    Lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
+    It lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
     far compaction lags behind. Then it checks every current value.
-
-    At the end, it reports the problems that it found, such as volumes that are about to be erased, a stalled watch,
-    damaged values, namespaces that stay Terminating, too many pods or events, and clear text in a resource that should
-    be encrypted.
 
     With --watch, a terminal shows the writes live. A pipe or a file gets one line of JSON for each update.
 
@@ -59,6 +55,10 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
       sudo dqshell -C microk8s kube top
       sudo dqshell -C microk8s kube top --watch
       dqshell kube top --directory backup.db -o json
+
+    At the end, it reports the problems that it found, such as volumes that are about to be erased, a stalled watch,
+    damaged values, namespaces that stay Terminating, too many pods or events, and clear text in a resource that should
+    be encrypted.
     """
     if format and output:
         raise InterfaceError("-o and -f exclude each other")

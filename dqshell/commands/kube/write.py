@@ -72,9 +72,7 @@ def undelete(call: Call, *words: str) -> Result:
     """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses admission.
 
     Everything that was deleted with the object comes back, too: the contents of a namespace, the objects of a
-    CustomResourceDefinition, the objects that it owned, and the volumes of claims. Volumes get the reclaim policy
-    Retain. Objects keep their uid, and those that exist now are not changed. Pods are created again by their
-    controllers.
+    CustomResourceDefinition, the objects that it owned, and the volumes of claims.
 
     A running cluster keeps a deleted object only until its next compaction, which is some minutes. After that, use
     --directory.
@@ -82,6 +80,9 @@ def undelete(call: Call, *words: str) -> Result:
     Examples:
       sudo dqshell -C microk8s kube undelete pvc data -n shop
       sudo dqshell -C microk8s kube undelete namespace shop --directory /backup/microk8s
+
+    Volumes get the reclaim policy Retain. Objects keep their uid, and those that exist now are not changed. Pods are
+    created again by their controllers.
     """
     directory = options.chosen_path(call)
     with options.cluster_table(call) as kine:
@@ -119,14 +120,14 @@ def restore(call: Call, file: str, *, namespace: str | None) -> Result:
     FILE is a backup made by dqshell or by `microk8s dbctl backup`, a node's data directory, or an archive. Objects that
     are not in FILE are deleted.
 
-    Only the desired state is restored, such as the spec of a Deployment. Controllers then create and remove pods to
-    match it, so nothing needs a restart. Affected volumes first get the reclaim policy Retain, so that Kubernetes keeps
-    their data.
-
     Examples:
       sudo dqshell -C microk8s kube restore backup.db --dry-run
       sudo dqshell -C microk8s kube restore backup-2027-01-31.tar.gz
       sudo dqshell -C microk8s kube restore /backup/microk8s --at 02:10 -n shop
+
+    Only the desired state is restored, such as the spec of a Deployment. Controllers then create and remove pods to
+    match it, so nothing needs a restart. Affected volumes first get the reclaim policy Retain, so that Kubernetes keeps
+    their data.
     """
     console = call.console
     with options.cluster_table(call) as kine, options.file_source(call, file) as source:
