@@ -38,7 +38,8 @@ def compressing(path: str, file: IO[bytes]) -> IO[bytes]:
 
         return LZMAFile(file, "wb")
     if ending == "zip":
-        return new_zip_member(file, os.path.basename(path)[:-4], {})
+        name = os.fsencode(os.path.basename(path)[:-4]).decode("utf-8", "replace")  # zipfile writes only UTF-8
+        return new_zip_member(file, name, {})
     return file
 
 
@@ -85,4 +86,6 @@ def unpacking(file: IO[bytes]) -> IO[bytes]:
     names = [name for name in archive.namelist() if not (name.endswith("/") or name.startswith("__MACOSX/"))]
     if len(names) != 1:
         raise ValueError(f"it is a zip archive with {len(names)} files in it")
+    if archive.getinfo(names[0]).flag_bits & 1:
+        raise ValueError("it is encrypted with a password")
     return archive.open(names[0])

@@ -155,14 +155,15 @@ class ColumnChoice:
             notice(f"the column {name} is TEXT, because {reprlib.repr(value)} {reason}")
         if len(obstacles) > _MAX_LISTED_COLUMNS:
             notice(f"{len(obstacles)} columns in all are TEXT for such reasons")
-        notice("TEXT is compared letter by letter, so '9' is greater than '10'")
+        remedies = []
         if any(map(is_number, obstacles.values())):
-            notice(
-                "for numbers, drop the table and use the import subcommand with --types numeric, "
-                "which converts such values in all columns"
-            )
+            remedies.append("--types numeric, which converts all columns")
         if not all(map(is_number, obstacles.values())):
-            notice("if a text stands for NULL, drop the table and use the import subcommand with --null TEXT")
+            remedies.append("--null TEXT, if a text stands for NULL")
+        notice(
+            "as TEXT, '9' is greater than '10'; for numbers, drop the table and use the import subcommand with "
+            + ", and with ".join(remedies)
+        )
 
     def _types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
         """Return the types for the columns of a new table. To detect them, the file is read once in advance."""

@@ -19,9 +19,11 @@ from ...output.console import Console
 from ...render.delimited import c_literal
 from ...render.settings import Settings
 from ...sqltext.quoting import quoted
+from ...system.compression import ending_of, is_compressed
 from ...wording import counted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
 from .loading import AnyError, Loading
+from .reading import JSON_RECORDS
 from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
@@ -95,12 +97,31 @@ class DotImport:
         if not self._session.is_missing():
             columns = self._table.columns()
         check_number(len(columns or ()))
+        self._warn_of_format(source.beginning(), columns)
         if columns is None:
             _, header = next(records, (0, None))
             columns = self._create(header)
         if columns:
             kinds = dict(self._table.ordinary_columns() or ())
             self._load(_TextRowMaker(records, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
+
+    def _warn_of_format(self, head: bytes, columns: list[str] | None) -> None:
+        """Warn of a file whose records will not become rows. `columns` are those of the table, if it exists."""
+        separator = self._separators.column
+        first_line = head.partition(b"\n")[0].decode(errors="replace")
+        is_unsplit = separator not in first_line and any(other in first_line for other in ",;\t")
+        # Scripts load whole lines into one column on purpose, to take them apart with SQL.
+        wants_lines = columns is not None and len(columns) == 1
+        if is_compressed(head):
+            problem = "is compressed or a spreadsheet, but is read as plain text"
+        elif JSON_RECORDS.match(head) and (head.startswith(b"[") or not wants_lines):
+            problem = "is JSON, but its lines are stored as plain text"
+        elif columns is None and is_unsplit and ending_of(self._path) in ("csv", "tsv"):
+            problem = f"becomes a single column, because the separator is {c_literal(separator.encode())}"
+        else:
+            return
+        self._tell(f"{self._file} {problem}, as in sqlite3")
+        self._console.tell("hint", "To have the format detected, use .import -H instead.", shown=True)
 
     def _create(self, fields: list[Field] | None) -> list[str]:
         """Create the table with the columns that the first record names, and return their names."""

@@ -22,6 +22,7 @@ from .source import ImportSource
 from .text import Text
 
 FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
+JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # how they begin
 _PACKED = (".gz", ".bz2", ".xz", ".zip")
 
 
@@ -34,7 +35,7 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
         name = name.removesuffix(ending)
     ending = name.rpartition(".")[2]
     if ending == "sql":
-        advice = f"Type: {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
+        advice = f"Type: {shell_command('dqshell', 'DATABASE', '--read', file)}"
         raise InterfaceError("a script must be run, not imported", advice=advice)
     guessed = "xlsx" if ending == "xlsm" else format_of(name)
     if guessed not in FORMATS:  # an export in another format
@@ -91,7 +92,7 @@ def open_records(
 
 def _detect_json(head: bytes, source: ImportSource, form: Form, listener: Listener) -> None:
     """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
-    if form.is_guessed and form.format == "csv" and re.match(rb'\s*(?:\[\s*\{|\{\s*")', head):
+    if form.is_guessed and form.format == "csv" and JSON_RECORDS.match(head):
         # A single line may be the answer of a web service, with the records under a key.
         may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
         is_one_line = b"\n" not in head.strip()

@@ -9,7 +9,7 @@ from datetime import datetime, time, timedelta
 from functools import partial
 from itertools import chain, islice
 from typing import IO, Any
-from zipfile import BadZipFile, ZipFile
+from zipfile import BadZipFile, ZipFile, is_zipfile
 
 from ...driver import Listener, Value
 from ...errors import InterfaceError
@@ -21,6 +21,7 @@ from .dialect import Form, check_header
 from .records import Record, Records
 from .source import ImportSource
 from .strict_sheet import is_strict, translate
+from .text import check_kind
 
 _GET_IT = (
     "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: pip install -U openpyxl, pipx inject dqshell openpyxl, "
@@ -95,6 +96,13 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     """Open the workbook, check it, and yield the records of the chosen sheet."""
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
+    head = source.beginning()
+    check_kind(source.name, head)
+    if not head.startswith(b"PK") and not is_zipfile(source.path):
+        raise InterfaceError(
+            f"{source.name} cannot be read as a spreadsheet: it is not in the format xlsx",
+            advice="If it is text, name its format, as with -f csv.",
+        )
     try:
         from openpyxl import __version__
         from openpyxl.utils import get_column_letter

@@ -14,6 +14,8 @@ from ...system.atomic_file import close, scratch_directory, scratch_space
 from ...system.environment import Reader
 from ...system.interrupts import raise_if_interrupted, wait_for_end
 
+_BEGINNING_BYTES = 1000
+
 
 class ImportSource:
     """A file that is read once, from its beginning to its end. It is a context manager.
@@ -60,6 +62,13 @@ class ImportSource:
         self._process.stdout.close()  # ends a command that is still writing
         if wait_for_end(self._process) and kind is None:
             raise Error(f"the command whose output was imported ended with exit code {self._process.returncode}")
+
+    def beginning(self) -> bytes:
+        """The first bytes of a file, which tell its kind; none of a pipe. `read` still returns them."""
+        try:
+            return os.pread(self._file.fileno(), _BEGINNING_BYTES, 0)
+        except OSError:
+            return b""
 
     def again(self) -> BinaryIO:
         """Open the same file again, for a library that needs to seek. It is closed with this one. Raises OSError."""

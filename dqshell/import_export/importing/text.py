@@ -26,7 +26,11 @@ _KINDS = (
     (b"SQLite format 3\0", "an SQLite database", "`{restore}` copies it into the cluster."),
     (b"PAR1", "a Parquet file", "Convert it to csv, for example with DuckDB."),
     (b"ARROW1", "an Arrow file", "Convert it to csv, for example with DuckDB."),
-    (b"\xd0\xcf\x11\xe0", "an old spreadsheet (.xls), or an encrypted one", "Save it as .xlsx or csv."),
+    (
+        b"\xd0\xcf\x11\xe0",
+        "an old spreadsheet (.xls), or an encrypted one",
+        "Save it as .xlsx without a password, or as csv.",
+    ),
     (b"%PDF", "a PDF", "Export the table as csv."),
     (b"{\\rtf", "a text document (RTF)", "Save it as plain text."),
     (b"PGDMP", "an archive of pg_dump", "pg_restore -f - converts it to SQL, which needs changes for SQLite."),
@@ -86,21 +90,27 @@ def unpacked(source: ImportSource) -> Peeked:
     name = source.name
     peeked = Peeked(source)
     head = peeked.head
-    for beginning, kind, advice in _KINDS:
-        if head.startswith(beginning):
-            restore = shell_command("dqshell", "restore", "FILE", "DATABASE")
-            import_stdin = shell_command("dqshell", "import", "DATABASE", "-", "--table", "TABLE")
-            raise InterfaceError(
-                f"{name} is {kind}, not a text", advice=advice.format(restore=restore, import_stdin=import_stdin)
-            )
-    if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
-        raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
+    check_kind(name, head)
     for beginning, module in compression.STREAMS:
         if head.startswith(beginning):
             return Peeked(_Unpacked(name, import_module(module).open(peeked)))
     if head.startswith(compression.ZIP):
         return Peeked(_Unpacked(name, _only_member(source)))
     return peeked
+
+
+def check_kind(name: str, head: bytes) -> None:
+    """Raise InterfaceError if a file that begins with these bytes is of a kind that cannot be imported."""
+    for beginning, kind, advice in _KINDS:
+        if head.startswith(beginning):
+            restore = shell_command("dqshell", "restore", "FILE", "DATABASE")
+            import_stdin = shell_command("dqshell", "import", "DATABASE", "-", "--table", "TABLE")
+            raise InterfaceError(
+                f"{name} is {kind}, which cannot be imported",
+                advice=advice.format(restore=restore, import_stdin=import_stdin),
+            )
+    if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
+        raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
 
 
 def _only_member(source: ImportSource) -> BufferedIOBase:
