@@ -14,7 +14,7 @@ from typing import IO
 from ..driver import Session
 from ..errors import Cancelled, InterfaceError, Interrupted
 from ..output.console import Console
-from ..output.output_file import packer
+from ..output.output_file import kind_of, packer
 from ..render.renderer import Page, Write, open_renderer
 from ..render.settings import Settings
 from ..sqltext.quoting import quoted
@@ -43,12 +43,17 @@ _BY_ENDING = {
     "xlsx": "xlsx",
 }
 
-_OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
+OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
 
 
 def format_of(path: str) -> str:
     """The mode for a file name's ending; csv by default."""
     return _BY_ENDING.get(path.rpartition(".")[2].lower(), "csv")
+
+
+def is_file_name(word: str) -> bool:
+    """Whether this ends like the name of an exported file."""
+    return kind_of(word)[0] in _BY_ENDING
 
 
 def export_query(session: Session, console: Console, sql: str, settings: Settings, write: Write) -> None:
@@ -66,7 +71,11 @@ class TableExport:
         table = TargetTable(session, name)
         columns = table.ordinary_columns()
         if columns is None:
-            advice = "A query needs --query before it." if next(tokens(name), "") in ("SELECT", "WITH") else None
+            advice = None
+            if next(tokens(name), "") in ("SELECT", "WITH"):
+                advice = "A query needs --query before it."
+            elif is_file_name(name):
+                advice = "A file needs -o before it."
             raise InterfaceError(f"there is no table {name}", advice=advice)
         self._session = session
         self._console = console
@@ -153,7 +162,7 @@ def export_to_file(
     `check` is called after everything was read, and may raise Error. If `private`, only the owner can read the file.
     Devices, pipes and our own streams are written directly, and have no size. Raises Error; then a file is unchanged.
     """
-    if os.path.exists(path) and (path.startswith(_OWN_STREAMS) or not os.path.isfile(path)):
+    if os.path.exists(path) and (path.startswith(OWN_STREAMS) or not os.path.isfile(path)):
         with explained("write", path):
             with BufferedWriter(Writer(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()

@@ -288,10 +288,11 @@ def test_swapped_arguments_are_noticed(cluster: Sandbox, tmp_path: Path) -> None
     servers = ("-s", ",".join(cluster.addresses))
     restore = dqshell(*servers, "restore", "library", str(tmp_path / "copy.db"))
     load = dqshell(*servers, "import", str(tmp_path / "copy.db"), "library", "--table", "t")
-    for done, order in ((restore, "restore FILE DATABASE"), (load, "import DATABASE FILE --table TABLE")):
+    copy = tmp_path / "copy.db"
+    for done, order in ((restore, f"restore {copy} library"), (load, f"import --table t library {copy}")):
         assert done.code == 2
         assert done.first.startswith("error: there is no file 'library', but ")
-        assert f"hint: The order is: dqshell {order} -s {servers[1]}\n" in done.stderr
+        assert f"hint: Type: dqshell {order} -s {servers[1]}\n" in done.stderr
 
 
 def test_a_file_is_no_database(cluster: Sandbox, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Check the arguments that several commands have in common: files, directories and nodes."""
+"""Check the arguments that several commands have in common: databases, files, directories and nodes."""
 
 from __future__ import annotations
 
@@ -6,19 +6,65 @@ import os
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ...config import settings
+from ...config.schema import CLUSTER
+from ...driver.routing.cluster_cache import Databases
 from ...driver.transport.dial import check_address
-from ...errors import ConfigurationError
-from ...system.shell_command import shell_command
+from ...errors import ConfigurationError, InterfaceError
+from ...system.shell_command import GIVEN, shell_command
+from ..framework.call import Call
+from ..framework.parsing import ORDER
 
 if TYPE_CHECKING:
     from ...recovery.data_places import DataPlace
 
 
-def check_order(file: str, database: str, *order: str) -> None:
-    """Raise ConfigurationError if these two arguments of a command were swapped. `order` is its usage."""
-    if file != "-" and os.path.isfile(database) and not os.path.exists(file):
-        advice = f"The order is: {shell_command('dqshell', *order)}"
-        raise ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=advice)
+def configured_database(call: Call) -> str | None:
+    """The database of the settings. A command that reads --directory needs no cluster for that."""
+    if call.values.get("directory") and not call.names_cluster:
+        return call.environment.variables.get(CLUSTER["database"].variable) or None
+    return call.database or None
+
+
+def chosen_database(call: Call, word: str | None, *usage: str) -> str:
+    """The database that `word` names, or else the configured one. Raises InterfaceError, which suggests `usage`."""
+    database = configured_database(call) if word is None else call.database_named(word)
+    if database is None:
+        raise InterfaceError(
+            "name the database, because none is configured", advice=f"Type: {shell_command('dqshell', *usage)}"
+        )
+    if not call.at_prompt:
+        GIVEN.values["opened"] = database
+    return database
+
+
+def is_database(call: Call, word: str) -> bool:
+    """Whether this is the name of the configured database, of one that was used before, or of a model."""
+    return (
+        word == configured_database(call)
+        or (word.isprintable() and Databases(settings.databases()).has_anywhere(word))
+        or call.database_named(word) != word
+    )
+
+
+def typed_options(call: Call, *names: str) -> list[str]:
+    """The words of those of these options that the user has typed, for a corrected command."""
+    words = []
+    for name in names:
+        if name in call.values.get(ORDER, ()):
+            flag, value = f"--{name.replace('_', '-')}", call.values[name]
+            words += [flag] if value is True else [flag, str(value)]
+    return words
+
+
+def are_swapped(file: str, database: str) -> bool:
+    return file != "-" and os.path.isfile(database) and not os.path.exists(file)
+
+
+def wrong_order(file: str, database: str, *meant: str) -> ConfigurationError:
+    """The error for arguments that `are_swapped`. It suggests the command that was `meant`."""
+    advice = f"Type: {shell_command('dqshell', *meant)}"
+    return ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=advice)
 
 
 def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
 from functools import partial
+from time import gmtime, strftime
 from typing import NamedTuple
 
 from ...backups.backup import Examine, Manifest, back_up, check_copy, extract, new_backup, publish, verify
@@ -24,6 +25,7 @@ from ...system.compression import ending_of
 from ...system.progress import ignore
 from ...system.scratch_folder import remove_abandoned_folders
 from ...system.shell_command import shell_command
+from ...wording import readable_size
 from ..framework.call import Call
 from ..framework.result import Result
 from .arguments import only_one
@@ -61,7 +63,9 @@ class _Content:
             console.caveat(f"whether {name} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
 
 
-def make(call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None) -> ExitCode:
+def make(
+    call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None, *, is_named: bool
+) -> ExitCode:
     """Returns FAILED if the directory has lost a part of its log."""
     console = call.console
     content = _Content()
@@ -69,7 +73,7 @@ def make(call: Call, database: str, path: str, node: str | None, directory: str 
 
     def copy_to(path: str) -> _Copy:
         if directory is None:
-            return _Copy(from_cluster(call, database, path, node, content.examine))
+            return _Copy(from_cluster(call, database, path, node, content.examine, is_named))
         if at is None:
             return _extract(console, directory, database, path, content.examine)
         return _extract_past(console, directory, database, path, at, content.examine)
@@ -77,8 +81,10 @@ def make(call: Call, database: str, path: str, node: str | None, directory: str 
     if path in ("-", "/dev/stdout"):
         copy = _to_stdout(call, copy_to, content)
     else:
+        if os.path.isdir(path):
+            path = _new_path_in(path, database)
         copy = copy_to(path)
-        call.show(Result.record(f"{path}: {_describe(copy.manifest)}", file=path, **asdict(copy.manifest)))
+        call.show(_result(console, path, path, copy.manifest))
         if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
             console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
         content.warn_unless_restorable(console, path)
@@ -87,6 +93,16 @@ def make(call: Call, database: str, path: str, node: str | None, directory: str 
     for loss in copy.losses:
         console.warning(f"lost because of damage: {loss}")
     return ExitCode.FAILED if copy.losses else ExitCode.OK
+
+
+def _new_path_in(folder: str, database: str) -> str:
+    """A path for a backup that is made now. The names of a database's backups sort by their time."""
+    stem = os.path.join(folder, database.replace("/", "_") + strftime("-%Y%m%dT%H%M%SZ", gmtime()))
+    path, number = f"{stem}.db", 1
+    while os.path.lexists(path):
+        number += 1
+        path = f"{stem}_{number}.db"
+    return path
 
 
 def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -> _Copy:
@@ -142,13 +158,15 @@ def verify_file(console: Console, path: str) -> Result:
     state = "unchanged, and undamaged as far as it was checked" if unchecked else "unchanged and undamaged"
     for line in unchecked:
         console.notice(line)
-    return Result.record(f"{path}: {state}: {_describe(manifest)}", file=path, **asdict(manifest))
+    return _result(console, f"{path}: {state}", path, manifest)
 
 
-def from_cluster(call: Call, database: str, path: str, node: str | None, examine: Examine = ignore) -> Manifest:
+def from_cluster(
+    call: Call, database: str, path: str, node: str | None, examine: Examine = ignore, is_named: bool = True
+) -> Manifest:
     """Make a backup from a node of the running cluster; without `node`, from its leader."""
     console, target = call.console, call.target
-    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=True))
+    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named))
     copy = partial(
         back_up,
         database=database,
@@ -206,6 +224,16 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
     if warning:
         console.warning(warning)
     return _Copy(manifest, [] if warning or moment.isdecimal() else [estimate_notice()])
+
+
+def _result(console: Console, title: str, path: str, manifest: Manifest) -> Result:
+    """A terminal gets the checksum only with -v. It is also in the manifest."""
+    text = _describe(manifest)
+    if console.is_for_a_person:
+        console.detail(text)
+        size = readable_size(manifest.size)
+        text = f"{size} of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}"
+    return Result.record(f"{title}: {text}", file=path, **asdict(manifest)).wrapped()
 
 
 def _describe(manifest: Manifest) -> str:

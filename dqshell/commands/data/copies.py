@@ -3,22 +3,32 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 
 import click
 
 from ...backups.dump import CopyOptions
+from ...cluster.status.lookup import find_node
 from ...errors import ExitCode, InterfaceError
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option
-from ..framework.parsing import DIRECTORY, FILE_OR_STREAM, Command, Kind
+from ..framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, Kind
 from ..framework.result import Result
-from .arguments import check_order
+from .arguments import (
+    are_swapped,
+    chosen_database,
+    is_database,
+    is_node_address,
+    typed_options,
+    wrong_order,
+)
 from .fetching import dump_files
 
 
 @click.command(cls=Command)
-@click.argument("node", type=Kind("NODE"), metavar="[NODE]")
-@click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
+@click.argument("node", type=Kind("NODE"), required=False)
+@click.argument("database", type=DATABASE_OR_NEXT, required=False)
 @click.option("--leader", is_flag=True, help="copy from the current leader")
 @click.option("-o", "--output", type=DIRECTORY, default="", help="the target directory  [default: the current one]")
 @click.option("--unsafe", is_flag=True, help="ask for the files even if that may crash the node")
@@ -26,31 +36,61 @@ from .fetching import dump_files
 def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Result:
     """Copy the main file and the WAL of DATABASE from NODE (an address, an id, or the beginning of one).
 
-    The two files belong together: sqlite3 needs the WAL beside the main file. `dqshell backup` makes a single file.
-
-    Exits with 7 if the request may crash the node, as it does on dqlite 1.18.3 and later soon after a VACUUM.
+    For SQL text, use the dot-command .dump instead. For a single file that you can restore, use `dqshell backup`.
 
     Examples:
       dqshell dump 10.0.0.2:9001 library -o copies
-      dqshell dump --leader library
+      dqshell dump --leader
+      dqshell library .dump > library.sql
+
+    Without DATABASE, the configured one is copied. The two files belong together: sqlite3 needs the WAL beside the main
+    file.
+
+    Exits with 7 if the request may crash the node, as it does on dqlite 1.18.3 and later soon after a VACUUM.
     """
-    expected_words = 1 if leader else 2
-    if len(words) != expected_words:
-        raise InterfaceError("name a node, or use --leader; then name the database")
+    if leader and len(words) == 2:
+        raise InterfaceError("--leader takes only the database", advice="A directory needs -o before it.")
+    if not leader and _lacks_node(call, words):
+        raise InterfaceError(
+            "name a node, or use --leader; then name the database", advice=_kinds_of_copies(call, words)
+        )
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
-    if leader:
-        node, database = None, call.database_named(words[0])
-    else:
-        node, database = words
-    options = CopyOptions(call.console, call.readonly, call.known_databases(is_asked_for=True))
+    node = None if leader else words[0]
+    if node is not None and not is_node_address(node):
+        try:
+            node = find_node(call.console, call.target, node, lenient=True).address
+        except InterfaceError as error:
+            raise error.amended(advice=f"{error.advice} {_kinds_of_copies(call, words)}".lstrip()) from None
+    named = next(iter(words if leader else words[1:]), None)
+    database = chosen_database(call, named, "dump", node or "--leader", "DATABASE", *typed_options(call, "output"))
+    options = CopyOptions(call.console, call.readonly, call.known_databases(is_asked_for=named is not None))
     files = dump_files(call.console, call.target, database, node, options, output, unsafe=unsafe)
     rows = [{"file": path, "size": size} for path, size in files]
     return Result(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
 
 
+def _lacks_node(call: Call, words: Sequence[str]) -> bool:
+    if len(words) != 1:
+        return not words
+    return not is_node_address(words[0]) and (not call.database or is_database(call, words[0]))
+
+
+def _kinds_of_copies(call: Call, words: Sequence[str]) -> str:
+    """The advice for a `dump` without a node, whose user may expect what pg_dump does."""
+    database = call.database or "DATABASE"
+    if words and is_database(call, words[0]):
+        database = words[0]
+    return (
+        "dump copies the raw files of one node. To print SQL text, run:\n"
+        f"  {shell_command('dqshell', 'sql', '--', database, '.dump')}\n"
+        "To make a file that you can restore, run:\n"
+        f"  {shell_command('dqshell', 'backup', '--', database, f'{database}.db')}"
+    )
+
+
 @click.command(cls=Command)
-@click.argument("database", type=Kind("DATABASE"), metavar="[DATABASE]")
+@click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
 @click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
 @click.option("--node", type=Kind("NODE"), help="copy from this node, which may lag behind  [default: the leader]")
 @click.option("--directory", type=DIRECTORY, help="copy from the data directory of a node")
@@ -60,13 +100,24 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Re
 def backup(
     call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
 ) -> Result | ExitCode:
-    """Copy DATABASE to FILE, an SQLite database, and write its size and checksum to FILE.json.
+    """Copy DATABASE, or the configured one, to FILE, an SQLite database. Its size and checksum go to FILE.json.
+
+    A FILE that ends in .gz, .bz2, .xz or .zip is compressed. If FILE is an existing folder, the backup is made in it,
+    with the time in its name.
+
+    Examples:
+      dqshell backup library library.db.gz
+      sudo dqshell -C lxd backup /var/backups
+      dqshell backup library - | zstd > library.db.zst
+      dqshell backup library before.db --directory /var/lib/app/data --at 02:10
+      dqshell backup --verify library.db
 
     The backup contains everything that was committed when it began. With --node, it may lack the latest changes,
     because a follower can lag behind. With --verify, an existing backup is checked instead: the exit code is 1 if FILE
     was changed, is damaged, or has only a part of an unfinished restore.
 
-    A FILE that ends in .gz, .bz2, .xz or .zip is compressed. Every command that reads a backup unpacks it in $TMPDIR.
+    In a folder, the name is like library-20260131T021000Z.db, with the time of the run in UTC. Every command that reads
+    a compressed backup unpacks it in $TMPDIR.
 
     If FILE is -, the backup goes to standard output once it is whole and checked. It has no FILE.json then, and needs
     room in $TMPDIR.
@@ -74,14 +125,6 @@ def backup(
     With --directory, the backup is made from a node's data directory, so no node needs to run. If the directory is
     damaged, the readable part is copied, the missing part is reported, and the exit code is 1. Add --at for
     point-in-time recovery.
-
-    Examples:
-      dqshell backup library library.db
-      dqshell backup library library.db.gz
-      dqshell backup library - | zstd > library.db.zst
-      dqshell backup library library.db --directory /var/lib/app/data
-      dqshell backup library before.db --directory /var/lib/app/data --at 02:10
-      dqshell backup --verify library.db
     """
     from . import backing_up
 
@@ -89,14 +132,22 @@ def backup(
         if len(words) != 1:
             raise InterfaceError("--verify takes one file")
         return backing_up.verify_file(call.console, words[0])
-    if len(words) != 2:
-        raise InterfaceError("name the database, and the file to make")
     if directory is not None and node is not None:
         raise InterfaceError("--directory and --node exclude each other")
     if directory is None and at is not None:
         raise InterfaceError("--at needs --directory")
-    database, path = words
-    return backing_up.make(call, database, path, node, directory, at)
+    named, path = words if len(words) == 2 else (None, words[0])
+    command = "backup", *typed_options(call, "node", "directory", "at"), "--"
+    if named is None and is_database(call, path):
+        advice = f"Type: {shell_command('dqshell', *command, path, f'{path}.db')}"
+        raise InterfaceError(f"{path!r} is a database; also name the file to make", advice=advice)
+    database = chosen_database(call, named, *command, "DATABASE", path if _is_path(path) else "FILE")
+    return backing_up.make(call, database, path, node, directory, at, is_named=named is not None)
+
+
+def _is_path(word: str) -> bool:
+    """Whether this looks like a file, a folder or a stream, rather than a database."""
+    return word == "-" or "." in word or "/" in word or os.path.exists(word)
 
 
 @click.command(cls=Command, changes=True)
@@ -116,17 +167,19 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
     FILE may be a backup or any other SQLite file, also a compressed one, or - for standard input. It is checked first.
     A database that already has tables is replaced only with --force.
 
+    Examples:
+      dqshell restore library.db library
+      dqshell restore --force --dry-run library.db library
+      zstdcat library.db.zst | dqshell restore --force --yes - library
+
+    DATABASE must be named even if one is configured, because its content is replaced.
+
     A small file is restored in one transaction, and other writers wait for it. A large file is loaded beside the old
     tables, and takes their place in one transaction. So even if the restore fails, the database has either its old
     content or the new one. But after a large file, it stays as large as both together.
 
     With --save-first, the old content is instead saved to a file, and dropped before the new one is loaded. That also
     happens if each of them is above 16 MiB, and the database would grow beyond 450 MiB or has auto_vacuum=FULL.
-
-    Examples:
-      dqshell restore library.db library
-      dqshell restore --force --dry-run library.db library
-      zstdcat library.db.zst | dqshell restore --force --yes - library
     """
     from . import restoring
 
@@ -134,8 +187,16 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
         if len(words) != 1:
             raise InterfaceError("--clean-up takes only the database")
         return restoring.clean_up(call, call.database_named(words[0]), dry_run)
-    if len(words) != 2:
-        raise InterfaceError("DATABASE is missing: name the file, and the database to restore it into")
+    command = "restore", *typed_options(call, "force", "save_first", "dry_run", "exactly_once", "yes"), "--"
+    if len(words) == 1:
+        if _is_path(words[0]):
+            problem = "DATABASE is missing: name the database to restore into"
+            whole = shell_command("dqshell", *command, words[0], call.database or "DATABASE")
+        else:
+            problem = "FILE is missing: name the file to restore"
+            whole = shell_command("dqshell", *command, "FILE", words[0])
+        raise InterfaceError(problem, advice=f"Type: {whole}")
     file, database = words
-    check_order(file, database, "restore", "FILE", "DATABASE")
+    if are_swapped(file, database):
+        raise wrong_order(file, database, *command, database, file)
     return restoring.restore_file(call, file, database, force, dry_run, save_first)

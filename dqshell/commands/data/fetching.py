@@ -7,12 +7,11 @@ from functools import partial
 from typing import TypeVar
 
 from ...backups.dump import CopyOptions, dump
-from ...cluster.status.lookup import connect_to_leader, find_node
+from ...cluster.status.lookup import connect_to_leader
 from ...cluster.status.target import Target
 from ...driver import Connection
 from ...errors import ConnectionDropped, NotLeader, ReadCutOff
 from ...output.console import Console
-from .arguments import is_node_address
 
 Copied = TypeVar("Copied")
 
@@ -31,8 +30,7 @@ def dump_files(
 ) -> list[tuple[str, int]]:
     """Copy a database's main file and WAL from `node`, or else the leader, to a directory. Returns paths and sizes.
 
-    `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
-    `backups.dump.dump` does.
+    `node` is an address, which need not belong to the cluster any more. Raises as `backups.dump.dump` does.
     """
     copy = partial(
         dump,
@@ -45,10 +43,7 @@ def dump_files(
     )
     if node is None:
         return from_leader(console, target, partial(copy, leader_of=target))
-    address = node
-    if not is_node_address(node):
-        address = find_node(console, target, node, lenient=True).address
-    with target.network.connect(address) as connection:
+    with target.network.connect(node) as connection:
         return copy(connection)
 
 

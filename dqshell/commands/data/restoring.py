@@ -98,7 +98,7 @@ def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: s
         file=file,
         rows=plan.loading.filling.total,
         saved=saved or None,
-    )
+    ).wrapped()
 
 
 def clean_up(call: Call, database: str, dry_run: bool) -> Result:

@@ -19,15 +19,16 @@ from ...wording import counted
 from ..framework.call import Call
 from ..framework.journal_location import journal, words_of
 from ..framework.options import show_options, yes_option
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import DATABASE_OR_NEXT, Command, Kind
 from ..framework.result import Result
+from .arguments import chosen_database, typed_options
 
 _COLUMNS = ("id", "client", "sequence", "applied", "begun", "used")
 _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED, Fate.UNTOLD: ExitCode.UNKNOWN}
 
 
 @click.command(cls=Command)
-@click.argument("database", type=Kind("DATABASE"))
+@click.argument("database", type=DATABASE_OR_NEXT, required=False)
 @click.option(
     "--expire",
     type=Kind("DAYS", number(0, 100000.0).parse),
@@ -36,8 +37,8 @@ _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED
 @click.option("--remove", type=Kind("ID"), help="remove the session with this id, or with this beginning of its id")
 @yes_option
 @show_options
-def sessions(call: Call, database: str, *, expire: float | None, remove: str | None) -> Result:
-    """Show or remove the sessions that --exactly-once has left behind in DATABASE.
+def sessions(call: Call, named: str | None = None, *, expire: float | None, remove: str | None) -> Result:
+    """Show or remove the sessions that --exactly-once has left behind in DATABASE, or in the configured one.
 
     A session that writes with --exactly-once has a row in the table dqshell_sessions. The row stays if the session does
     not end normally.
@@ -46,17 +47,10 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
       dqshell sessions library
       dqshell sessions library --expire 30
     """
-    if expire is not None and remove is not None:
-        raise InterfaceError("--expire and --remove exclude each other")
-    where = ""
-    if expire is not None:
-        where = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
-    elif remove is not None:
-        if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
-            raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
-        where = f"WHERE id GLOB '{remove}*'"
+    where = _where_clause(expire, remove)
     if where:  # only removing is a change; listing is not
         call.changes = "sessions"
+    database = chosen_database(call, named, "sessions", "DATABASE", *typed_options(call, "expire", "remove"))
     console = call.console
     # This creates nothing, so a database without tables is no error, even with create = false.
     with call.target.session(database, console, create=None, databases=call.known_databases()) as session:
@@ -65,6 +59,8 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
             sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {where} ORDER BY used DESC, id"
             rows = session.run(sql).fetchall()
         if not where:
+            if not rows and console.is_for_a_person:
+                console.notice(f"{database} has no sessions")
             return Result.table(_COLUMNS, [_row(*row) for row in rows])
         if remove is not None and len(rows) != 1:
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
@@ -79,6 +75,20 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
     steps = [f"remove {counted(removed, 'session')}"] if removed else []
     before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}
     return Result.change(f"{removed} removed", steps=steps, dry_run=False, before=before, after=after).with_columns()
+
+
+def _where_clause(expire: float | None, remove: str | None) -> str:
+    """The clause that selects the sessions to remove; "" if they are only listed. Raises InterfaceError."""
+    if expire is not None and remove is not None:
+        raise InterfaceError("--expire and --remove exclude each other")
+    where = ""
+    if expire is not None:
+        where = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
+    elif remove is not None:
+        if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
+            raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
+        where = f"WHERE id GLOB '{remove}*'"
+    return where
 
 
 def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:
@@ -99,14 +109,14 @@ def settle(call: Call) -> ExitCode:
 
     A transaction is in doubt if its outcome is unknown. --exactly-once records such transactions on this machine.
 
-    If you name no cluster, the transactions of all clusters are settled. dqshell connects to each cluster as it
-    did when the transaction ran: by its name, or with the same certificate files. Keys that were not given as
-    files, and --insecure, are not recorded. If they are needed, a message says what to type.
-
     Exits with 5 if an outcome is still unknown, with 4 if a transaction was not applied, and with 0 otherwise.
 
     Examples:
       dqshell settle
+
+    If you name no cluster, the transactions of all clusters are settled. dqshell connects to each cluster as it
+    did when the transaction ran: by its name, or with the same certificate files. Keys that were not given as
+    files, and --insecure, are not recorded. If they are needed, a message says what to type.
     """
     console = call.console
     kept = journal()

@@ -15,6 +15,7 @@ from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command, Kind
 from ..sql.offline import open_offline
+from .arguments import configured_database
 from .measuring import show_size
 
 
@@ -23,7 +24,7 @@ from .measuring import show_size
 @click.option("--directory", type=DIRECTORY, help="read a node's data directory, or an SQLite file, instead")
 @show_options
 def size(call: Call, database: str | None = None, *, directory: str | None) -> None:
-    """Show the rows and pages of each table and index of DATABASE, the largest first.
+    """Show the rows and pages of each table and index of DATABASE, or of the configured one, the largest first.
 
     The last three lines have the free pages, the total, and an estimate of what VACUUM would give back: the free pages,
     and unused space in the others. The leader reads all pages for this. If its SQLite cannot, the database is copied to
@@ -37,10 +38,10 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
     console = call.console
     database = database or None
     is_named = database is not None
-    if database is None and directory is None:  # the configured database is one of the cluster, not of a directory
-        database = call.database
-    # An SQLite file holds only one database, so that needs no name.
-    if database is None and not (directory is not None and is_sqlite_file(directory)):
+    is_file = directory is not None and is_sqlite_file(directory)  # it holds only one database, which needs no name
+    if database is None and not is_file:
+        database = configured_database(call)
+    if database is None and not is_file:
         problem = "name the database"
         if directory is not None and not os.path.isdir(directory):
             problem = f"{why_not_sqlite_file(directory)}. For a node's data, {problem}"

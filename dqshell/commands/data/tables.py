@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
 
 import click
 
 from ...config.schema import number
-from ...errors import ExitCode, InterfaceError
+from ...driver import Session
+from ...errors import ExitCode, InterfaceError, ProgrammingError
 from ...import_export import exporting
 from ...import_export.importing.plan import ImportPlan
 from ...import_export.importing.reading import form_of
 from ...import_export.importing.run import Import
 from ...import_export.importing.source import ImportSource
+from ...import_export.importing.table import TargetTable
 from ...import_export.importing.tokens import Tokens
 from ...import_export.marks import EXACT, HEADERLESS, set_mark
 from ...output.console import Console
@@ -23,6 +24,7 @@ from ...output.output_file import kind_of
 from ...render.renderer import Write
 from ...render.settings import Settings
 from ...sql.executor import check_reads
+from ...system import compression
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import (
@@ -35,9 +37,9 @@ from ..framework.options import (
     statement_timeout_option,
     yes_option,
 )
-from ..framework.parsing import FILE_OR_STREAM, ORDER, Command, Kind, PathKind
+from ..framework.parsing import DATABASE_OR_NEXT, FILE_OR_STREAM, Command, Kind, PathKind
 from ..sql.kubernetes import warn_of_import
-from .arguments import check_order
+from .arguments import are_swapped, chosen_database, is_database, typed_options, wrong_order
 
 # Endings that an export must not get, because the file would not be what its name says.
 _UNSUPPORTED_ENDINGS = frozenset(
@@ -47,16 +49,20 @@ _UNSUPPORTED_ENDINGS = frozenset(
     """.split()
 )
 _UNSUPPORTED_TEXT_ENDINGS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
-_OPTIONS_TO_REPEAT = (  # the options that a resumed import must have again
-    "table format headers columns skip_lines delimiter quote encoding sheet types null batch on_error reject".split()
+_OPTIONS_TO_REPEAT = (  # the options that a resumed or corrected import must have again
+    "format headers columns skip_lines delimiter quote encoding sheet types null batch on_error reject".split()
 )
 _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
 
 
 @click.command("import", cls=Command, changes=True)
-@click.argument("database", type=Kind("DATABASE"))
-@click.argument("file", type=FILE_OR_STREAM)
-@click.option("--table", type=Kind("TABLE"), help="the target table, created if it is missing  [required]")
+@click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
+@click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
+@click.option(
+    "--table",
+    type=Kind("TABLE"),
+    help="the target table, created if it is missing  [default: a new one, named after FILE]",
+)
 @click.option(
     "-f",
     "--format",
@@ -103,9 +109,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @connection_options
 def import_(
     call: Call,
-    database: str,
-    file: str,
-    *,
+    *words: str,
     table: str | None,
     format: str | None,
     headers: bool,
@@ -122,10 +126,19 @@ def import_(
     on_error: str | None,
     reject: str,
 ) -> ExitCode:
-    """Insert the records of FILE ("-" is standard input) into a table of DATABASE.
+    """Insert the records of FILE ("-" is standard input) into a table of DATABASE, or of the configured one.
 
-    Reads csv, tsv (with the escapes of PostgreSQL's COPY and MySQL), JSON (one object on each line, or an array of
-    objects), and spreadsheets. Compression, encoding and separators are detected and reported.
+    Reads csv, tsv, JSON and spreadsheets. Without --table, a new table is named after the file. The first record names
+    the columns of a new table. Exits with 1 if records were rejected.
+
+    Examples:
+      dqshell import people.csv
+      dqshell import library books.csv --table books -H
+      generate | dqshell import - --table events -f jsonl --reject bad.jsonl
+
+    tsv has the escapes of PostgreSQL's COPY and MySQL. JSON has one object on each line, or is an array of objects.
+    Compression, encoding and separators are detected and reported. Rows are added to an existing table only if --table
+    names it.
 
     If the table does not exist, it is created. The first record names its columns, unless --columns does. Without -H,
     you get a warning if that record looks like data. A column is numeric if all its values in the file are numbers as
@@ -134,16 +147,16 @@ def import_(
     Rows are committed in batches. Each batch is applied exactly once, even if the leader changes. For that, the
     database has a table dqshell_sessions during the import.
 
-    Exits with 1 if records were rejected. If the import ends early, the message gives the --skip that resumes it.
-
-    Examples:
-      dqshell import library books.csv --table books -H
-      generate | dqshell import library - --table events -f jsonl --reject bad.jsonl
+    If the import ends early, the message gives the --skip that resumes it.
     """
-    usage = "import", "DATABASE", "FILE", "--table", "TABLE"
+    options = typed_options(call, *_OPTIONS_TO_REPEAT)
+    database, file = _database_and_file(call, words, table, options)
+    must_be_new = table is None
     if table is None:
-        raise InterfaceError("--table is missing", advice=shell_command("dqshell", *usage))
-    check_order(file, database, *usage)
+        table = _table_for(file)
+        if not table:
+            advice = f"Type: {_import_command(database, file, 'TABLE', options)}"
+            raise InterfaceError("--table is missing", advice=advice)
     form = form_of(
         file,
         format or "",
@@ -168,26 +181,69 @@ def import_(
         reject=reject,
         types=types,
     )
-    resuming = partial(_resuming, dict(call.values), database, file)
+
+    def resuming(skip: int) -> str:
+        return _import_command(database, file, plan.table, [*options, "--skip", str(skip)])
+
     call.values.update(format=None, headers=None)  # they are about the file, not about results
     if file == "-":
         source = ImportSource("standard input", call.environment.stdin)
     else:
         source = ImportSource.open(file)
     with source, call.session(database, asks=False) as session:
+        if must_be_new:
+            _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
         warn_of_import(call.console, session, table)
         with Tokens(session):
             return Import(session, call.console, plan, resuming).run(source)
 
 
-def _resuming(values: Mapping[str, Any], database: str, file: str, skip: int) -> str:
-    """The import that has these values of options, with another --skip."""
-    words = []
-    for name in _OPTIONS_TO_REPEAT:
-        if name in values.get(ORDER, ()):
-            flag = f"--{name.replace('_', '-')}"
-            words += [flag] if values[name] is True else [flag, str(values[name])]
-    return shell_command("dqshell", "import", *words, "--skip", str(skip), "--", database, file)
+def _import_command(database: str, file: str, table: str, options: Sequence[str]) -> str:
+    return shell_command("dqshell", "import", "--table", table, *options, "--", database, file)
+
+
+def _database_and_file(call: Call, words: Sequence[str], table: str | None, options: Sequence[str]) -> tuple[str, str]:
+    """Read the arguments of an import. Raises InterfaceError."""
+    command = "import", *typed_options(call, "table", "skip"), *options
+    named, file = words if len(words) == 2 else (None, words[0])
+    if named is None and is_database(call, file):
+        advice = f"Type: {shell_command('dqshell', *command, '--', file, 'FILE')}"
+        raise InterfaceError(f"{file!r} is a database; also name the file to import", advice=advice)
+    if named and table is None and all(map(os.path.isfile, words)) and not is_database(call, named):
+        raise InterfaceError("only one file can be imported at a time")
+    if named is not None and are_swapped(file, named):
+        if table is None and not is_database(call, file):  # FILE TABLE, as for .import
+            raise wrong_order(file, named, *command, "--table", file, "--", call.database or "DATABASE", named)
+        raise wrong_order(file, named, *command, "--", file, named)
+    return chosen_database(call, named, *command, "--", "DATABASE", file), file
+
+
+def _table_for(file: str) -> str:
+    """The name of a file without its folder and its endings; "" for a stream, or if it is unfit for a table."""
+    if file == "-" or file.startswith(("|", *exporting.OWN_STREAMS)):
+        return ""
+    name = os.path.basename(file)
+    if compression.ending_of(name) in compression.ENDINGS:
+        name = os.path.splitext(name)[0]
+    return os.path.splitext(name)[0] if name.isprintable() else ""
+
+
+def _is_empty(session: Session) -> bool:
+    return session.is_missing() or session.is_new()
+
+
+def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Sequence[str]) -> None:
+    """Raise InterfaceError unless the table that is named after the file may be created."""
+    database = session.database
+    if call.database and call.database != database and _is_empty(session):
+        command = _import_command(call.database, plan.file, database, options)
+        raise InterfaceError(f"there is no database {database!r}", advice=f"If that is the table, run: {command}")
+    if not session.is_missing() and TargetTable(session, plan.table).ordinary_columns() is not None:
+        command = _import_command(database, plan.file, plan.table, options)
+        raise InterfaceError(
+            f"the table {plan.table} already exists, so nothing was imported",
+            advice=f"To add the rows to it, run: {command}",
+        )
 
 
 def settings_for(path: str, mode: str = "") -> Settings:
@@ -215,8 +271,9 @@ def settings_for(path: str, mode: str = "") -> Settings:
 
 
 @click.command(cls=Command)
-@click.argument("database", type=Kind("DATABASE"))
-@click.argument("table", type=Kind("TABLE"), required=False)
+@click.argument("database", type=DATABASE_OR_NEXT, required=False)
+@click.argument("table_argument", type=Kind("TABLE"), required=False)
+@click.option("--table", type=Kind("TABLE"), help="the table, instead of the argument TABLE")
 @click.option("--query", type=Kind("SQL"), help="export the result of this query instead of a table")
 @click.option("-o", "--output", type=FILE_OR_STREAM, help="the target file  [default: -, standard output]")
 @click.option("--private", is_flag=True, help="only the owner may read the file")
@@ -225,9 +282,8 @@ def settings_for(path: str, mode: str = "") -> Settings:
 @show_options
 def export(
     call: Call,
-    database: str,
-    table: str | None = None,
-    *,
+    *words: str,
+    table: str | None,
     query: str | None,
     output: str | None,
     private: bool,
@@ -236,19 +292,22 @@ def export(
 ) -> None:
     """Write a table of DATABASE, or the result of a query, in the format given by -f or the file's extension.
 
-    It shows the data at one point in time, even if others write. csv, tsv and xlsx have a header only with -H.
+    Without DATABASE, the configured one is read. The export shows the data at one point in time, even if others write.
+    csv, tsv and xlsx have a header only with -H.
+
+    Examples:
+      dqshell export books -o books.csv -H
+      dqshell export library --table books -o books.xlsx
+      dqshell export library --query "SELECT title FROM books" -f json
 
     The file is created or replaced only when it is complete, so a failure leaves the old file unchanged. A new file
     gets the permissions that the umask allows, and a replaced file keeps its own. With --private, only its owner can
     read it.
-
-    Examples:
-      dqshell export library books -o books.csv -H
-      dqshell export library --query "SELECT * FROM books WHERE year < 1900" -f json
     """
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
-    if (table is None) is (query is None):
-        raise InterfaceError("name a table, or use --query SQL")
+    options = typed_options(call, "table", "query", "output", "format", "headers", "private")
+    named, table = _database_and_table(call, words, table, query, options)
+    database = chosen_database(call, named, "export", *options, "--", "DATABASE", *words)
     _check_output(path, private, format)
     if path is None:
         settings = call.console.settings
@@ -260,7 +319,10 @@ def export(
     console = call.console
     if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
         settings.table = table
-    with call.session(database) as session:
+    with call.session(database, is_asked_for=named is not None) as session:
+        if named and table and output is None and exporting.is_file_name(words[-1]) and _is_empty(session):
+            command = shell_command("dqshell", "export", *options, "-o", words[-1], "--", *words[:-1])
+            raise ProgrammingError(f"there is no database {named!r}", advice=f"To write to a file, run: {command}")
         export: Callable[[Write], None]
         if table is None:
             export = partial(exporting.export_query, session, console, str(query), settings)
@@ -275,6 +337,31 @@ def export(
             size = exporting.export_to_file(export, settings, path, check, private)
             if size is not None:
                 _report_file(console, path, size, settings)
+
+
+def _database_and_table(
+    call: Call, words: Sequence[str], table: str | None, query: str | None, options: Sequence[str]
+) -> tuple[str | None, str | None]:
+    """Read the arguments of an export. Each of the two is None if it was not named. Raises InterfaceError."""
+    if table is not None and query is not None:
+        raise InterfaceError("--table and --query exclude each other")
+    if table is not None or query is not None:
+        if len(words) == 2:
+            raise InterfaceError("name a table or a query only once", advice="A file needs -o before it.")
+        return words[0] if words else None, table
+    if len(words) == 2:
+        return words[0], words[1]
+    if words and call.database and words[0] != call.database:
+        return None, words[0]
+    database = call.database or "DATABASE"
+    if words and is_database(call, words[0]):
+        database = words[0]
+    problem = "name a table, or use --query SQL"
+    if database == "DATABASE":
+        problem = "name a table and its database, because none is configured"
+    raise InterfaceError(
+        problem, advice=f"Type: {shell_command('dqshell', 'export', *options, '--', database, 'TABLE')}"
+    )
 
 
 def _check_output(path: str | None, private: bool, format: str | None) -> None:

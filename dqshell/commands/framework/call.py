@@ -116,10 +116,15 @@ class Call:
         """Print a result. A command returns its result instead, unless something must follow it."""
         result.show(self.console, self.has_format)
 
-    def tell(self, line: str) -> None:
-        """Print a line of the text that leads to the result, such as a plan. With -f, it is only a notice."""
+    def tell(self, line: str, wraps: bool = False) -> None:
+        """Print a line of the text that leads to the result, such as a plan. With -f, it is only a notice.
+
+        `wraps`: it is a sentence, which is fitted to a terminal.
+        """
         if self.has_format:
             self.console.notice(line)
+        elif wraps:
+            self.console.paragraph(line)
         else:
             self.console.line(line)
 
@@ -295,7 +300,7 @@ class Call:
             directory = None
         if not (cluster or directory):  # only these tell that it is an application with models
             return word
-        if is_to_be_run(word) or values.get("verify"):  # the argument is SQL, or the file that `backup` verifies
+        if is_to_be_run(word):
             return word
         from . import juju_models
 

@@ -108,9 +108,11 @@ def _way_to_files(given: Mapping[str, Any], suggested: str, own: Mapping[str, An
 
 def _names_files(name: str, takes: Container[str | None], own: Mapping[str, Any], arguments: Sequence[str]) -> bool:
     """Whether the suggested command already names the files that it reads in place of a cluster."""
-    if "servers" in takes or "directory" in takes:
-        return "directory" in own and name not in _READ_BOTH
-    return bool(arguments)  # they are directories, as for `inspect`
+    if "directory" in own:
+        return name not in _READ_BOTH
+    if "servers" in takes or name == "history":
+        return False
+    return bool(arguments)  # they are directories, as for `inspect` and `archive`
 
 
 def _names_another_cluster(own: Mapping[str, Any], way: Mapping[str, Any]) -> bool:

@@ -76,6 +76,9 @@ class PathKind(Kind):
 FILE_OR_STREAM = PathKind("FILE", None)
 DIRECTORY = PathKind("DIR", "standard input or output cannot stand for a directory")
 
+# A database whose place among the arguments varies, as in "[DATABASE] FILE". The command itself looks it up.
+DATABASE_OR_NEXT = Kind("DATABASE")
+
 
 class Command(click.Command):
     """A command of the command line. Its function gets a `Call`, the arguments, and the options that it names."""
@@ -151,7 +154,7 @@ class Command(click.Command):
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
         words = list(words)
         for index, argument in enumerate(self.positional[: len(words)]):
-            if argument.type.name == "DATABASE":
+            if argument.type.name == "DATABASE" and argument.type is not DATABASE_OR_NEXT:
                 words[index] = call.database_named(words[index])
                 if not call.at_prompt:
                     GIVEN.values["opened"] = words[index]

@@ -54,8 +54,9 @@ _UNITS = (
 
 
 @click.command(cls=Command)
-@click.argument("dir", type=DIRECTORY, metavar="[DIR]")
+@click.argument("dir", type=DIRECTORY, required=False)
 @click.argument("to", type=PathKind("TO", DIRECTORY.refusal), required=False, metavar="TO")
+@click.option("--directory", type=DIRECTORY, help="the directory to read, instead of the argument DIR")
 @click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval")
 @click.option("--keep", type=Kind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
 @click.option("--with-keys", is_flag=True, help="also keep the member's private keys and other secret files")
@@ -68,6 +69,7 @@ _UNITS = (
 def archive(
     call: Call,
     *words: str,
+    directory: str | None,
     every: int | None,
     keep: str | None,
     with_keys: bool,
@@ -82,6 +84,13 @@ def archive(
     regularly, or use --every. Each run prints the period that the archive can restore. The exit code is 1 as long as
     the archive has a gap that you have not accepted.
 
+    Examples:
+      dqshell archive /var/lib/app/data /backup/app --keep 30d
+      sudo dqshell -C microk8s archive /backup/microk8s --every 60 --with-keys
+      dqshell archive --verify /backup/app
+      dqshell archive --status /backup/app -f prometheus
+      dqshell archive --accept-gaps /backup/app
+
     The archive also keeps the files that identify this member to its application, such as certificates. To come back on
     a new machine, the application needs their private keys, too: use --with-keys, or save them elsewhere. If one of
     these files is lost or damaged, the archive keeps its earlier copy, and the exit code is 1. -q hides the other
@@ -89,28 +98,18 @@ def archive(
 
     TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO
     and --at.
-
-    Examples:
-      dqshell archive /var/lib/app/data /backup/app --keep 30d
-      sudo dqshell -C microk8s archive /backup/microk8s --every 60 --with-keys
-      dqshell archive --verify /backup/app
-      dqshell archive --status /backup/app -f prometheus
-      dqshell archive --accept-gaps /backup/app
     """
     if form == "json":
         call.values["format"] = form  # the other forms are no formats of results
     console = call.console
-    to = words[-1]
     modes = {"--verify": verify, "--status": status, "--accept-gaps": accept_gaps}
+    words = _folders(words, directory, copies=not any(modes.values()))
+    to = words[-1]
     if given := [option for option, is_given in modes.items() if is_given]:
         asks_to_copy = len(words) != 1 or every or keep or with_keys
         if asks_to_copy or len(given) > 1 or (verify and form == "prometheus"):
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
-        if not is_packed(to):
-            if not os.path.isfile(to):  # perhaps it is missing, or cannot be read
-                with explained("read", to, sudo=True):
-                    os.listdir(to)
-            raise Error(f"{to} is not an archive")
+        _require_archive(to)
         if verify:
             return _verify(call, to)
         if accept_gaps:
@@ -121,6 +120,23 @@ def archive(
     if every is not None:
         _archive_regularly(call, directory, to, age, every, form)
     return _describe(console, to, form, _archive(call, directory, to, age, None))
+
+
+def _folders(words: tuple[str, ...], directory: str | None, copies: bool) -> tuple[str, ...]:
+    """The arguments, with --directory as the first. That is only read, so nothing is ever copied into it."""
+    folders = words if directory is None else (directory, *words)
+    if len(folders) not in (1, 2) or (copies and not words):
+        usage = shell_command("dqshell", "archive", "--", directory or "DIR", "TO")
+        raise InterfaceError("name one data directory, and the folder of the archive", advice=f"Type: {usage}")
+    return folders
+
+
+def _require_archive(path: str) -> None:
+    if not is_packed(path):
+        if not os.path.isfile(path):  # perhaps it is missing, or cannot be read
+            with explained("read", path, sudo=True):
+                os.listdir(path)
+        raise Error(f"{path} is not an archive")
 
 
 def _archive_regularly(
@@ -238,9 +254,9 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
     elif form == "json":
         console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(overview)}}))
     elif copied:
-        console.line(f"{_summary_line(to, overview)}; {copied.new} new")
+        console.paragraph(f"{_summary_line(to, overview)}; {copied.new} new")
     else:
-        console.line(_summary_line(to, overview))
+        console.paragraph(_summary_line(to, overview))
     if unaccepted or (copied and copied.lacks):
         return ExitCode.FAILED
     return ExitCode.OK
@@ -315,7 +331,7 @@ def _verify(call: Call, path: str) -> Result:
     with explained("read", path):
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
             span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
-            call.tell(f"{path}: every point in time can be restored: {span}")
+            call.tell(f"{path}: every point in time can be restored: {span}", wraps=True)
             restorable.append({"first_entry": first, "last_entry": last})
         application = _verify_member(call, path, problems)
     for notice in dict.fromkeys(problems.unchecked):
@@ -361,10 +377,13 @@ def _verify_member(call: Call, path: str, problems: Problems) -> Row | None:
     elif not problems.texts:
         member = f"the member {address}" if address else "its server"
         if application.files.is_tested:
-            call.tell(f"{path}: {application.title} can be brought back, with the files of {member}")
+            call.tell(f"{path}: {application.title} can be brought back, with the files of {member}", wraps=True)
         else:
-            call.tell(f"{path}: it has the files of {member}; whether {application.title} comes back was never tested")
-        call.tell(f"{path}: not included: {application.files.elsewhere}")
+            call.tell(
+                f"{path}: it has the files of {member}; whether {application.title} comes back was never tested",
+                wraps=True,
+            )
+        call.tell(f"{path}: not included: {application.files.elsewhere}", wraps=True)
     return {"name": application.name or None, "member": address or None, "lacks": lacks}
 
 

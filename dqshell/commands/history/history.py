@@ -91,18 +91,18 @@ def history(
     The node may be running or stopped. Name the directory with --directory, or use -C for an application on this
     machine, such as LXD or MicroK8s.
 
+    Examples:
+      dqshell history library --directory node1 --table books --key 17
+      sudo dqshell -C lxd history --since 02:10 --until 02:20
+      sudo dqshell -C lxd history --grep web --only delete
+      dqshell history library --directory node1 --undo 5120..5123 > undo.sql
+      dqshell history library --directory node1 -f json | jq '.[].after'
+
     Each transaction is one numbered entry of the log. The log records neither who wrote an entry nor when, so times are
     estimates, marked with "~".
 
     On a terminal, the passwords and keys that an application is known to store are masked. Output to a file or a pipe
     is never masked.
-
-    Examples:
-      dqshell history library --directory /var/lib/app/data --table books --key 17
-      sudo dqshell -C lxd history --since 02:10 --until 02:20
-      sudo dqshell -C lxd history --grep web --only delete
-      dqshell history library --directory node1 --undo 5120..5123 > undo.sql
-      dqshell history library --directory node1 -f json | jq '.[] | select(.change == "delete")'
     """
     if directory is None:
         directory = call.data_directories()[0]
