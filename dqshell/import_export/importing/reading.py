@@ -35,7 +35,7 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
         name = name.removesuffix(ending)
     ending = name.rpartition(".")[2]
     if ending == "sql":
-        advice = f"Type: {shell_command('dqshell', 'DATABASE', '--read', file)}"
+        advice = f"Type: {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
         raise InterfaceError("a script must be run, not imported", advice=advice)
     guessed = "xlsx" if ending == "xlsm" else format_of(name)
     if guessed not in FORMATS:  # an export in another format
