@@ -62,6 +62,12 @@ def test_a_name_of_two_models_is_refused(juju):
     assert (done.code, "ada/test, bob/test" in done.stderr) == (2, True)
 
 
+def test_the_name_alone_is_not_taken_for_a_file(juju, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert "'shop' is a database; also name the file" in juju("backup", "shop").stderr
+    assert juju("export", "shop", "--query", "SELECT name FROM unit").stdout == "unit/1\n"
+
+
 def test_backup_and_history_take_the_name(juju, tmp_path):
     assert juju("backup", "shop", str(tmp_path / "shop.db")).code == 0
     with closing(sqlite3.connect(tmp_path / "shop.db")) as copy:
