@@ -77,6 +77,7 @@ READERS = [
     Use("report --directory", "report --directory {}", "data.tgz", partly=True),
     Use("archive dir", "archive {} new", "data", "0*-0*", partly=True),
     Use("archive dir", "archive --verify {}", "archive", "0*-0*"),
+    Use("archive --directory", "archive --directory {} new", "data", "0*-0*", partly=True),
     Use("kube get --directory", "kube get configmaps -A --directory {}", "k8s.db"),
     Use("kube get --directory", "kube get configmaps -A --directory {}", "k8s.db.gz"),
     Use("kube top --directory", "kube top --directory {}", "k8s.db"),
