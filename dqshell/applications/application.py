@@ -71,6 +71,7 @@ class Application:
     keeps_role: ClassVar[bool] = (
         False  # each member keeps a copy of its role in dqlite, which only the application updates
     )
+    default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `Listed.silence`
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`

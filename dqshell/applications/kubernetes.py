@@ -59,6 +59,7 @@ class Kubernetes(Application):
 
 
 class _MicroK8s(Kubernetes):
+    default_failure_domain = 1  # from its args/ha-conf
     control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
     files = MemberFiles(
         _BACKEND,

@@ -26,6 +26,10 @@ from .local_certificates import add_certificate_faults
 from .local_node import add_local_faults
 from .scope import Scope
 
+_NOT_PROVEN = "whether the voters reach each other and keep up (--prove)"
+_NOT_WRITTEN = "whether a database accepts writes (--write)"
+_IN_BRIEF = {_NOT_PROVEN: "replication (--prove)", _NOT_WRITTEN: "writes (--write)"}
+
 
 @dataclass
 class Gathered:
@@ -77,6 +81,7 @@ class Examination:
         leaderless: float = 0.0,
         write_problem: str = "",
         proof: Findings | None = None,
+        is_brief: bool = False,
     ) -> None:
         self.view = view
         self.members = gathered.members
@@ -84,7 +89,15 @@ class Examination:
         findings = gathered.findings
         listed, names = context.target.listed, self.members.names
         self.health = Health(
-            view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names
+            view,
+            listed,
+            max_latency,
+            leaderless,
+            write_problem,
+            proof,
+            gathered=findings,
+            names=names,
+            is_brief=is_brief,
         )
         self.failed_checks = len(findings.unchecked)
         self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
@@ -94,6 +107,13 @@ class Examination:
         """All that follows the summary, each with its label."""
         yield from self.health.remarks()
         yield from (("not checked", text) for text in self.unchecked)
+
+    def brief_remarks(self) -> Iterator[tuple[str, str]]:
+        """The remarks for a terminal. The optional tests share a line, which only a green cluster needs."""
+        yield from ((label, text) for label, text in self.remarks() if text not in _IN_BRIEF)
+        optional = [_IN_BRIEF[text] for text in self.tests_not_made if text in _IN_BRIEF]
+        if optional and not self.health.problems:
+            yield "not checked", ", ".join(optional)
 
     @property
     def one_line(self) -> str:
@@ -115,6 +135,6 @@ def _tests_not_made(view: View, scope: Scope, proof: Findings | None) -> Iterato
         tried = [*proof.heard, *proof.failed]
         yield from (f"whether {node.address} can commit" for node in view.voters if node.address not in tried)
     elif len(view.voters) > 1:
-        yield "whether the voters reach each other and keep up (--prove)"
+        yield _NOT_PROVEN
     if not scope.write_to:
-        yield "whether a database accepts writes (--write)"
+        yield _NOT_WRITTEN

@@ -13,6 +13,7 @@ from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.second_look import under_approval
 from ..cluster.readiness.write_probe import prove_write
+from ..cluster.status.countdown import Countdown
 from ..cluster.status.findings import Findings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
@@ -23,6 +24,7 @@ from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
 from ..output.question import confirm_plan
+from ..output.steps import with_commands_apart
 from .context import Context
 from .examination import Examination, gather
 from .scope import Scope
@@ -39,6 +41,8 @@ class Request:
     has_advice          the verdict has the next step. Without a leader, that depends on the directory after all
     application_database    the database with an application's tables; see Scope
     write_to            the database for a test write
+    until_green         wait for every problem to end, and not only for an election
+    is_brief            the verdict is for a terminal; see Health
     """
 
     prove: bool = False
@@ -48,6 +52,8 @@ class Request:
     has_advice: bool = True
     application_database: str | None = None
     write_to: str | None = None
+    until_green: bool = False
+    is_brief: bool = False
 
 
 @dataclass
@@ -74,7 +80,10 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     """Ask the nodes, read the application's tables, and make the tests that were requested. Raises Error."""
     console = context.console
     with reusing_connections(target) as reusing:
-        view, leaderless = _look_for_a_leader(console, reusing)
+        if request.until_green:
+            view, leaderless = _look_until_green(context, reusing, request)
+        else:
+            view, leaderless = _look_for_a_leader(console, reusing, target.wait)
         lacks_leader = bool(view.voters) and not view.leader_is_confirmed
         scope = Scope(
             request.application_database,
@@ -95,7 +104,7 @@ def check(context: Context, target: Target, request: Request) -> Checked:
     proof = None
     if request.prove and view.leader_is_confirmed:
         proof = _prove(context, view)
-        view, leaderless = _look_for_a_leader(console, target)  # the leadership has moved
+        view, leaderless = _look_for_a_leader(console, target, target.wait)  # the leadership has moved
 
     examination = Examination(
         context,
@@ -105,16 +114,30 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         leaderless=leaderless,
         write_problem=write_problem,
         proof=proof,
+        is_brief=request.is_brief,
     )
     return Checked(request, examination, proof, write_time)
 
 
-def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
+def _look_until_green(context: Context, target: Target, request: Request) -> tuple[View, float]:
+    """Repeat `_look_for_a_leader` until the cluster is green, or the time is up."""
+    console = context.console
+    countdown = Countdown(target.wait, console)
+    scope = Scope(request.application_database, request.write_to, request.directory)
+    while True:
+        view, leaderless = _look_for_a_leader(console, target, countdown.left)
+        gathered = gather(context, view, scope, target.network)
+        health = Examination(context, view, gathered, max_latency=request.max_latency).health
+        if health.state == GREEN or not countdown.keep_waiting("the cluster is not green yet"):
+            return view, leaderless
+
+
+def _look_for_a_leader(console: Console, target: Target, wait: float) -> tuple[View, float]:
     """The cluster, and how many seconds there has been no leader.
 
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
     """
-    observer = Observer(target, console, with_releases=True, wait=target.wait)
+    observer = Observer(target, console, with_releases=True, wait=wait)
     view = observer.settled(look_at_all(console, target, needs_members=False), with_stand_bys=True)
     while view.leader is None and (view.majority_answers or view.unreached_leader):
         reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
@@ -156,7 +179,10 @@ def _prove(context: Context, view: View) -> Findings:
 def in_words(checked: Checked) -> Iterator[str]:
     health = checked.health
     yield health.summary
-    yield from (f"{label}: {text}" for label, text in checked.examination.remarks())
+    if checked.request.is_brief:
+        yield from (f"{label}: {with_commands_apart(text)}" for label, text in checked.examination.brief_remarks())
+    else:
+        yield from (f"{label}: {text}" for label, text in checked.examination.remarks())
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     if checked.write_time is not None:

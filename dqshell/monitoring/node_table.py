@@ -5,20 +5,22 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 
+from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
 from ..cluster.status.lookup import look_at_all, look_briefly, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
-from ..driver import role_name
+from ..driver import SPARE, role_name
 from ..driver.routing.next_steps import advice_without_leader
 from ..errors import NoLeader
 from ..output.console import Cell, Console
+from ..output.steps import with_commands_apart
 
 Row = dict[str, Cell]
 
-# The columns for a person. Programs get all that a row has.
-_NARROW = ("id", "address", "role", "leader", "latency_ms", "error")  # for 80 characters
-_WIDE = ("id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error")
+# The columns for a person, and those that give way on a narrow terminal, in turn. Programs get all that a row has.
+_COLUMNS = ("name", "id", "address", "role", "state", "latency_ms", "failure_domain", "weight", "release")
+_DISPENSABLE = (("failure_domain", "weight"), ("release",), ("latency_ms",), ("id",))
 
 
 def show_nodes(console: Console, target: Target) -> None:
@@ -43,7 +45,7 @@ def show_nodes(console: Console, target: Target) -> None:
     if view.leader is None:
         if view.authority is not None:
             console.notice(f"the members come from {view.authority.address}, whose list may be old")
-        raise _no_leader(view)
+        raise _no_leader(view, console)
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
 
@@ -87,38 +89,67 @@ def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row
         row["name"] = names.get(node.address)
         if node.id is not None:
             row["id"] = f"{node.id:x}"
-        if node.is_drained and node.role is not None:
-            row["role"] = f"{node.role_name}, drained"
-            row["weight"] = None
+        row["state"] = _state(node, view)
+        if node.is_drained:
+            row["weight"] = None  # it holds the drain marker
         rows.append(row)
 
-    wide: Sequence[str] = _WIDE
-    narrow: Sequence[str] = _NARROW
-    if names:
-        wide = ("name", *_WIDE)
-        narrow = ("name", *_NARROW[1:])  # in place of the id
-    columns = wide if _table_width(wide, rows) <= width else narrow
-    if view.releases and _table_width([*columns, "release"], rows) <= width:
-        columns = [*columns, "release"]
+    columns = [column for column in _COLUMNS if any(row[column] is not None for row in rows)]
+    for dropped in _DISPENSABLE:
+        if _table_width(columns, rows) > width:
+            columns = [column for column in columns if column not in dropped]
     return columns, rows
+
+
+def _state(node: Node, view: View) -> str:
+    """A word or two for a node. Those that need attention are in capitals."""
+    if node.role is None and view.leader_is_confirmed:
+        return "no member"
+    if not node.is_online:
+        return _absence(node, view)
+    if node.restart_reason:
+        trouble = "RESTART"
+    elif node.is_drained:
+        trouble = "DRAINED"
+    else:
+        trouble = ""
+    if node.is_leader:
+        state = "leader" if view.leader_is_confirmed else "CUT OFF"
+        return f"{state}, {trouble}" if trouble else state
+    if view.leader is None or node.role in (SPARE, None) or node.awaits_data:
+        return trouble or "online"
+    return trouble or ("CUT OFF" if node in view.cut_off else "follower")
+
+
+def _absence(node: Node, view: View) -> str:
+    """A node that may be busy, or that answers anything, is not called down."""
+    absent = view.absent([node])
+    if node.is_replaced:
+        return "REPLACED"
+    if absent.unusable:
+        return "UNUSABLE"
+    return "SILENT" if absent.silent else "DOWN"
 
 
 def _below_the_table(view: View, with_releases: bool) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
+    yield from (f"{node.address}: {node.error}" for node in view.nodes if node.error)
     answering = [node for node in view.nodes if node.is_online]
     for node in answering:
         if node.drain_marker is not None and node.drain_marker.has_details:
             yield f"{node.address}: {node.drain_marker}"
         if node.restart_reason:
             yield f"{node.address}: must be restarted: {node.restart_reason}"
-    silence = view.absent(node for node in view.nodes if node.role is not None).about_those_not_down()
+    silence = briefly_about(view.absent(node for node in view.nodes if node.role is not None), view)
     if view.leader is not None and silence:  # without a leader, the error says it
         yield silence
     if not with_releases:
         return
     for release, addresses in view.releases.items():
-        who = "all nodes" if len(addresses) == len(view.nodes) else ", ".join(addresses)
-        yield f"{who}: dqlite {release}"
+        if len(view.releases) > 1:
+            yield f"{', '.join(addresses)}: dqlite {release}"
+        elif len(addresses) == len(view.nodes):
+            yield f"all nodes: dqlite {release}"
 
 
 def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:
@@ -127,10 +158,12 @@ def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:
     return 1 + sum(3 + max(map(len, cells)) for cells in shown)
 
 
-def _no_leader(view: View) -> NoLeader:
+def _no_leader(view: View, console: Console) -> NoLeader:
     """The error below the table. It does not repeat the answers of the nodes."""
     if unreached := view.out_of_reach():
         return NoLeader(unreached.message, advice=unreached.advice)
+    if console.is_for_a_person:
+        return NoLeader(why_no_leader(view), advice=with_commands_apart(advice_without_leader(view.outage())))
     lead = "To get a majority" if view.voters and not view.majority_answers else ""
     return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage(), lead))
 

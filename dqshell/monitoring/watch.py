@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
 from copy import copy
 from math import inf
+from textwrap import wrap
 from time import gmtime, localtime, strftime, time
 from typing import TypeVar
 
@@ -16,11 +17,12 @@ from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import Node, View
 from ..cluster.status.observer import Observer
 from ..cluster.status.target import Target
-from ..driver import Listener
+from ..driver import VOTER, Listener
 from ..driver.routing.cluster_identity import another_cluster, same_cluster
 from ..output.console import Console, safe
 from ..system import clock
 from ..system.deadline import Deadline
+from ..wording import counted
 from .context import Context
 from .examination import Examination, Gathered, gather
 from .on_event import OnEvent
@@ -32,6 +34,8 @@ _Item = TypeVar("_Item")
 
 _MAX_KEPT_VIEWS = 300
 _MAX_KEPT_EVENTS = 200
+_MAX_STATE_LINES = 3
+_MIN_EVENT_LINES = 5  # the table of a large cluster leaves room for these
 _GATHER_EVERY_SECONDS = 10.0  # as often as LXD's heartbeats change its table
 _NOBODY = "·"  # stands for a look that found no leader
 _PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
@@ -134,7 +138,7 @@ class _Examiner:
             self._gathered = gather(self._context, view, Scope(timeout=network.brief(STEP_TIMEOUT_SECONDS)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
-        return Examination(self._context, view, self._gathered, leaderless=leaderless)
+        return Examination(self._context, view, self._gathered, leaderless=leaderless, is_brief=True)
 
 
 def _show_as_lines(console: Console, events: Iterable[ClusterEvent]) -> None:
@@ -170,7 +174,8 @@ class ClusterScreen:
         """Add a view, with the cluster's `state` of health in one line. `now` is in seconds since the epoch."""
         self._nodes = view.nodes
         self._state = state
-        self._trouble = {node.address: node.said for node in view.nodes if node.error or node in view.cut_off}
+        self._trouble = {node.address: "drained" for node in view.nodes if node.is_drained}
+        self._trouble |= {node.address: node.said for node in view.nodes if node.error or node in view.cut_off}
         self._leaders.append(view.leader.address if view.leader else None)
         latencies = {node.address: node.latency for node in view.nodes if node.is_online}
         for node in view.nodes:
@@ -184,8 +189,14 @@ class ClusterScreen:
     def lines(self, width: int, height: int, now: float) -> list[str]:
         """The screen as lines, within these limits."""
         time_of_day = strftime("%H:%M:%S", localtime(now))
-        rows = [(f"{self._title}   {time_of_day}   q quits", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
-        rows += [*self._table(width), ("", _PLAIN), *((event, _PLAIN) for event in self._log)]
+        rows = [(f"{self._title}   {time_of_day}   q quits", _BOLD)]
+        state = wrap(self._state, max(width, 1), max_lines=_MAX_STATE_LINES, placeholder="…", break_on_hyphens=False)
+        rows += [(line, _PLAIN) for line in [*state, ""]]
+        event_lines = min(len(self._log), _MIN_EVENT_LINES, height // 4)
+        rows += [*self._table(width, height - len(rows) - 1 - event_lines), ("", _PLAIN)]
+        rows += [(event, _PLAIN) for event in self._log]
+        if len(rows) > height and event_lines > 1:
+            rows[height - 1] = ("… and earlier events", _DIM)
         return [self._fit_line(text, colour, width) for text, colour in rows[:height]]
 
     def _fit_line(self, text: str, colour: str, width: int) -> str:
@@ -196,7 +207,16 @@ class ClusterScreen:
             return f"\x1b[{colour}m{text}\x1b[0m"
         return text
 
-    def _table(self, width: int) -> list[tuple[str, str]]:
+    def _left_out(self, lines: int) -> list[Node]:
+        """The nodes for which these lines have no room. The leader stays, then those in trouble, then the voters."""
+        if len(self._nodes) <= lines:
+            return []
+        by_interest = sorted(
+            self._nodes, key=lambda node: (not node.is_leader, node.address not in self._trouble, node.role != VOTER)
+        )
+        return by_interest[max(lines - 1, 0) :]  # one line counts them
+
+    def _table(self, width: int, height: int) -> list[tuple[str, str]]:
         """The lines about nodes, and their colours."""
         address_width = max([len("address"), *(len(safe(node.address)) for node in self._nodes)])
 
@@ -207,7 +227,10 @@ class ClusterScreen:
         room = self._room_for_graphs(width - len(header))
         rows = [(f"{header}latency", _DIM)]
         numbers = {address: str(number) for number, address in enumerate(self._latencies, 1)}
+        left_out = self._left_out(height - 2)  # without the header, and the line of leaders
         for node in self._nodes:
+            if node in left_out:
+                continue
             latency = "lost"
             if node.is_online and node.latency is not None:
                 latency = f"{node.latency:.2f}"
@@ -219,6 +242,10 @@ class ClusterScreen:
                 rows.append((text, _GREEN))
             else:
                 rows.append((text, _PLAIN))
+        if left_out:
+            troubled = sum(node.address in self._trouble for node in left_out)
+            text = f" … and {counted(len(left_out), 'more node')}, {troubled or 'none'} of them in trouble"
+            rows.append((text, _RED if troubled else _DIM))
         # Below the graphs, each look has one character: the last digit of the number of the node that led.
         leaders = [numbers[address][-1] if address else _NOBODY for address in _last(self._leaders, room)]
         rows.append(("leader  ".rjust(len(header)) + "".join(leaders), _PLAIN))

@@ -30,14 +30,16 @@ class GivenOptions:
     `values` are those of the command line's options, by name. `missing` tells which of them a command needs. It comes
     from above, where the commands are known. Both are unset in a program that uses the library.
 
-    `at_prompt` tells whether the user can type `.transfer`, which needs none of them. `sudo` tells how the user
-    has started us, and returns None if that was without sudo.
+    `at_prompt` tells whether the user can type dot-commands, which need none of them. `dot_command` writes a command as
+    one, or returns "" if there is none. `sudo` tells how the user has started us, and returns None if that was without
+    sudo.
     """
 
     def __init__(self) -> None:
         self.values: dict[str, Any] = {}
         self.missing: Callable[[Mapping[str, Any], Sequence[str]], list[str]] | None = None
         self.at_prompt: Callable[[], bool] = bool
+        self.dot_command: Callable[[Sequence[str]], str] = lambda _words: ""
         self.sudo: Callable[[], Sudo | None] = lambda: None
         self._depth = 0
 
@@ -69,8 +71,8 @@ def shell_command(*words: str) -> str:
     sudo, each program that needs it gets sudo. So call this when the message is made, and not for a constant, and
     once for each part of a pipeline.
     """
-    if words[:2] == ("dqshell", "transfer") and GIVEN.at_prompt():
-        return exact_command(".transfer", *words[2:])
+    if words[0] == "dqshell" and GIVEN.at_prompt() and (line := GIVEN.dot_command(words[1:])):
+        return line
     if words[0] == "dqshell" and (missing := GIVEN.missing):
         words = _without_needless_dashes(words)
         end = words.index("--") if "--" in words else len(words)

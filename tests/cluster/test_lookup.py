@@ -27,7 +27,13 @@ def test_a_brief_look_lists_a_late_voter_but_tells_no_state(cluster):
     found = look_briefly(Listener(), Target(cluster.addresses, Network(LIMIT, dial)))
     is_over.set()
     assert {member.address for member in found.members()} == set(cluster.addresses)
-    assert {name for name in dir(found) if name[0] != "_"} == {"leader", "leader_is_confirmed", "members", "no_leader"}
+    assert {name for name in dir(found) if name[0] != "_"} == {
+        "leader",
+        "leader_is_confirmed",
+        "leads",
+        "members",
+        "no_leader",
+    }
 
 
 def test_a_full_look_hears_every_voter(cluster):

@@ -45,8 +45,10 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.framework.operator._taken_back", "--force"),  # `transfer` does not call it
     ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check
-    ("monitoring.examination._tests_not_made", "--prove"),  # only `report` shows these, too, and names `health`
-    ("monitoring.examination._tests_not_made", "--write"),
+    ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`
+    ("monitoring.examination._NOT_WRITTEN", "--write"),
+    ("monitoring.examination._IN_BRIEF", "--prove"),  # only `health` shows these
+    ("monitoring.examination._IN_BRIEF", "--write"),
     ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
 }
 

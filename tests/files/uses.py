@@ -67,6 +67,7 @@ READERS = [
     Use("import file", _IMPORT, "rows.csv", partly=True),
     Use("import file", _IMPORT, "rows.csv.gz"),
     Use("import file", _IMPORT, "rows.xlsx"),
+    Use("inspect --directory", "inspect --directory {}", "data.tgz"),
     Use("inspect dir", "inspect {}", "data.tgz"),
     Use("inspect dir", "inspect {}", "data", "0*-0*", partly=True),
     Use("inspect dir", "inspect {}", "archive", "0*-0*", partly=True),

@@ -62,6 +62,44 @@ def test_the_nightly_backup_prints_only_when_it_fails(fresh_cluster, tmp_path):
     assert set(folder.iterdir()) == kept
 
 
+def test_the_job_runs_only_on_a_leader_with_a_majority(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+    reader = reader_of_prod(cluster, tmp_path)
+    reader.install("backup-library", "#!/bin/sh\necho ran\n")
+    job = block("recipes", "--is self").partition(" root ")[2]
+    leader, follower, _ = cluster.addresses
+
+    assert reader.run(job, code=2).stderr == Facts("more than one node")  # all three are on this machine
+    assert reader.run(job.replace("self", leader)).stdout == "ran\n"
+    done = reader.run(job.replace("self", follower), code=1)
+    assert done.stdout + done.stderr == ""
+    cluster.kill(2)
+    cluster.kill(3)  # for some seconds, node 1 still claims to lead
+    assert reader.run(job.replace("self", leader), code=3).stdout == ""
+
+
+def test_the_deployment_waits_until_the_cluster_is_green(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    reader = reader_of_prod(cluster, tmp_path)
+    command = line("recipes", "--until-green")
+
+    cluster.kill(3)
+    assert reader.run(command.replace("120", "0.2"), code=6).stdout == Facts("degraded", cluster.addresses[2])
+    cluster.kill(1)
+    cluster.kill(2)
+    assert reader.run(command.replace("120", "0.2"), code=3).stdout == Facts("no node answers")
+
+    host, port = cluster.addresses[2].split(":")
+    with ThreadPoolExecutor() as pool:
+        with socket.create_server((host, int(port))) as listener:  # to start the nodes only after a look in vain
+            listener.settimeout(LIMIT)
+            waiting = pool.submit(reader.run, command)
+            listener.accept()[0].close()
+        for number in 1, 2, 3:
+            cluster.start(number)
+        assert waiting.result().stdout.startswith("green: 3 voters, 3 online")
+
+
 def test_the_plugin_has_the_exit_codes_of_nagios(fresh_cluster, tmp_path):
     cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
     reader = reader_of_prod(cluster, tmp_path)

@@ -23,7 +23,7 @@ def test_as_much_is_shown_of_the_nodes_as_the_terminal_has_room_for(
 ) -> None:
     cluster = fresh_cluster()
     cluster.kill(1)
-    for width, is_wide in (110, False), (120, False), (140, True):
+    for width, is_wide in (60, False), (80, False), (140, True):
         monkeypatch.setattr(Environment, "size", (width, 40))
         screen = console(on_terminal=True, mode="table")
         with suppress(NoLeader):  # for now
@@ -32,3 +32,5 @@ def test_as_much_is_shown_of_the_nodes_as_the_terminal_has_room_for(
         assert len({len(line) for line in lines}) == 1
         assert len(lines[0]) <= width
         assert ("failure_domain" in lines[1]) is is_wide
+        assert "DOWN" in lines[3]
+        assert cluster.addresses[0] in lines[3]

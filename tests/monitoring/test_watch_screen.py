@@ -54,6 +54,17 @@ def test_colours_mark_the_leader_and_the_lost_and_nothing_else() -> None:
     assert "\x1b" not in lines[4]
 
 
+def test_a_large_cluster_leaves_room_for_its_dead_nodes_and_the_events() -> None:
+    drawn = ClusterScreen("the title", colour=False)
+    drawn.add(view(2, *[0.2] * 49, None), "degraded", [f"event {number}" for number in range(50)], NOON)
+    lines = drawn.lines(80, 24, NOON)
+    shown = [line.split()[1] for line in lines if ".invalid" in line]
+    assert {"n2.invalid:9001", "n50.invalid:9001"} <= set(shown)
+    assert f" … and {50 - len(shown)} more nodes, none of them in trouble" in lines
+    assert lines[-5].endswith("event 49")
+    assert lines[-1] == "… and earlier events"
+
+
 @pytest.mark.parametrize("width", [1, 2, 10, 20, 39, 40, 41, 60, 80, 120, 500])
 @pytest.mark.parametrize("height", [1, 2, 5, 24])
 def test_nothing_is_wider_or_higher_than_the_screen(width: int, height: int) -> None:

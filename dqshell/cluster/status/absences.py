@@ -4,23 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...driver.routing.absent import health_elsewhere
+from ...driver.routing.absent import Absent, health_elsewhere
 from ...driver.routing.finding import Fact, Finding
 from ...system.shell_command import shell_command
 from .agreement import about
 from .node import Node, View
 
 
-def about_absence(node: Node, view: View) -> Finding:
+def about_absence(node: Node, view: View, is_brief: bool) -> Finding:
     """Nothing tells whether a member comes back. But one whose node answers anything, or is busy, is not gone."""
     absent = view.absent([node])
     state = "does not answer"
     if absent.unusable:
         state = "is running, but rejects this machine" if absent.rejecting else "answers, but cannot be asked"
-    step = absent.about_those_not_down() or f"Run `{health_elsewhere()}` on that machine to see why."
+    not_down = briefly_about(absent, view) if is_brief else absent.about_those_not_down()
+    step = not_down or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
         step += f" If it is gone for good, {_how_to_remove(node, view)}"
     return about(node, f"{state}: {node.error}", step, Fact.ABSENT)
+
+
+def briefly_about(absent: Absent, view: View) -> str:
+    """`about_those_not_down` for a terminal. Mere silence gets few words, because each reboot looks like that."""
+    if absent.silent and not (absent.accepting or absent.unusable or view.via.routes):
+        return "A silent node may be down, cut off or busy. Restart it only if it stays silent on its own machine, too."
+    return absent.about_those_not_down()
 
 
 def _how_to_remove(node: Node, view: View) -> str:

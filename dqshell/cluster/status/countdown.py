@@ -21,7 +21,7 @@ class Countdown(Deadline):
         if self.has_passed:
             self._listener.waiting("")
             return False
-        self._listener.waiting(f"{what} ({self.elapsed:.0f} s of at most {self.seconds:g} s)")
+        self._listener.waiting(f"{what} ({self.elapsed:.0f} s of at most {round(self.seconds, 1):g} s)")
         self.pause(self._next_pause)
         self._next_pause = min(self._next_pause * 1.5, _MAX_PAUSE_SECONDS)
         return True

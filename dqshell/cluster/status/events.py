@@ -34,7 +34,8 @@ class ClusterEvent:
 
     `node` is an address, or None for LEADER. `seconds`: how long there was no leader before, if known.
     `unreached`: the sentence for a leader that is gone only for this machine. `is_cut_off`: the node that is lost or
-    back has answered all the time, but did not follow the leader.
+    back has answered all the time, but did not follow the leader. `is_replaced`: something answers at the address of
+    the lost node, but not as this member.
     """
 
     kind: str
@@ -44,12 +45,15 @@ class ClusterEvent:
     seconds: float | None = None
     unreached: str = ""
     is_cut_off: bool = False
+    is_replaced: bool = False
 
     def __str__(self) -> str:
         if self.kind == LEADER:
             return self._about_the_leader()
         if self.kind == LOST and self.is_cut_off:
             return f"{self.node} {self.after}"
+        if self.is_replaced:
+            return f"{self.node} is lost to this cluster: {self.after}"
         if self.kind == BACK and self.is_cut_off:
             return f"{self.node} follows the leader again"
         return _TEXTS[self.kind].format(node=self.node, before=self.before, after=self.after)
@@ -136,9 +140,14 @@ class Watch:
         lost.update(self._not_following(view, now))
         before, self._lost = self._lost, lost
         events = []
+        replaced = {node.address for node in view.nodes if node.is_replaced}
         for address, loss in lost.items():
             if address not in before:
-                events.append(ClusterEvent(LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off))
+                events.append(
+                    ClusterEvent(
+                        LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off, is_replaced=address in replaced
+                    )
+                )
         asked = {node.address for node in view.nodes}
         for address, loss in before.items():
             if address not in lost and address in asked:  # one that was removed is not back

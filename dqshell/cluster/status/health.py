@@ -44,11 +44,15 @@ class Health:
         *,
         gathered: HealthFindings | None = None,
         names: Mapping[str, str] | None = None,
+        is_brief: bool = False,
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
         `proof`: what passing the leadership around has shown. `gathered`: what was found beyond the answers of the
-        nodes. `names`: the application's names for the nodes, by address."""
+        nodes. `names`: the application's names for the nodes, by address.
+
+        `is_brief`: it is for a terminal. Programs get texts and warnings that do not change between releases."""
+        self._is_brief = is_brief
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
@@ -60,7 +64,9 @@ class Health:
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._drains = list(_about_drained_members(view))
 
-        found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
+        found = HealthFindings(
+            list(_problems(view, max_latency, leaderless, is_brief)), list(_warnings(view, listed, is_brief))
+        )
         for node in view.nodes:
             if node.certificate_days is not None:
                 found.note_expiry(f"the certificate of {node.address}", node.certificate_days, HOW_TO_RENEW)
@@ -110,18 +116,29 @@ class Health:
     def remarks(self) -> Iterator[tuple[str, str]]:
         """The problems, hints and warnings for a person, each with its label. A drain explains an absence."""
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
+        hints = list(self._hints)
         for problem in self._problems:
-            if problem.fact not in (Fact.CONFLICT, Fact.ABSENT):
-                yield "problem", str(problem)
-                continue
-            cause = drains.pop(problem.node, problem)
-            yield "problem", cause.text
-            if step := cause.step or problem.step:
-                yield "hint", step
-        yield from (("hint", hint) for hint in self._hints)
+            if problem.fact in (Fact.CONFLICT, Fact.ABSENT):
+                cause = drains.pop(problem.node, problem)
+                yield "problem", cause.text
+                if step := cause.step or problem.step:
+                    yield "hint", step
+            elif self._is_brief and problem.fact is Fact.NO_LEADER and problem.step:
+                if self.state != NO_QUORUM:  # otherwise the summary has said it
+                    yield "problem", problem.text
+                hints.insert(0, problem.hint)  # the way back follows the nodes that are down
+            else:
+                yield from self._labelled("problem", problem)
+        yield from (("hint", hint) for hint in hints)
         for warning in self._warnings:
             if warning.fact is not Fact.DRAINED or warning.node in drains:
-                yield "warning", str(warning)
+                yield from self._labelled("warning", warning)
+
+    def _labelled(self, label: str, finding: Finding) -> list[tuple[str, str]]:
+        """On a terminal, a step that is a sentence of its own becomes a hint."""
+        if self._is_brief and finding.step and not finding.step[0].islower():
+            return [(label, finding.text), ("hint", finding.step)]
+        return [(label, str(finding))]
 
     def _with_name(self, finding: Finding) -> Finding:
         name = self._names.get(finding.node)
@@ -220,7 +237,7 @@ def _numbers(view: View, standing: Standing) -> str:
 # Problems.
 
 
-def _problems(view: View, max_latency: float | None, leaderless: float) -> Iterator[Finding]:
+def _problems(view: View, max_latency: float | None, leaderless: float, is_brief: bool) -> Iterator[Finding]:
     """The problems of the cluster as a whole come first, because `health -q` shows only one."""
     leadership = _leadership_problem(view, leaderless)
     if leadership is not None:
@@ -231,7 +248,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> Itera
         yield Finding("there are 2 voters, and if one of them fails, nobody can write", _how_to_get_a_third(view))
     for node in view.nodes:
         has_own_cluster = several and node.claims_to_lead and not node.is_leader  # which is reported above
-        if not has_own_cluster and (problem := _node_problem(node, view, max_latency)):
+        if not has_own_cluster and (problem := _node_problem(node, view, max_latency, is_brief)):
             yield problem
     for node in view.nodes:
         if node.restart_reason and node.is_online:
@@ -276,13 +293,14 @@ def _how_to_get_a_third(view: View) -> str:
     return f"To get a third, run this here: {shell_command('dqshell', 'assign', candidates[0].address, 'voter')}"
 
 
-def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding | None:
+def _node_problem(node: Node, view: View, max_latency: float | None, is_brief: bool) -> Finding | None:
     if node.is_replaced:
         step = "Remove it, then add the node that runs there"
-        return about(node, f"does not answer: {node.error}", step, Fact.WRONGLY_LISTED)
+        state = "is lost to this cluster" if is_brief else "does not answer"
+        return about(node, f"{state}: {node.error}", step, Fact.WRONGLY_LISTED)
     if node.error is not None:
         is_only_a_given_address = node.role is None and view.authority is not None
-        return None if is_only_a_given_address else about_absence(node, view)
+        return None if is_only_a_given_address else about_absence(node, view, is_brief)
     if node.awaits_data:
         step = f"A new one needs some time for that. If it stays so, {run_health_on([node.address])}, and read its log"
         return about(node, "is a stand-by, but has not received the cluster's data yet", step)
@@ -317,10 +335,12 @@ def _how_to_restart(node: Node, view: View) -> str:
 # Warnings.
 
 
-def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
+def _warnings(view: View, listed: Mapping[int, str], is_brief: bool) -> Iterator[Finding]:
     members = view.members()
     yield from _about_the_number_of_voters(members)
-    yield from _about_failure_domains(view.voters)
+    default_domain = view.application.default_failure_domain if view.application else 0
+    if not is_brief or any(voter.domain != default_domain for voter in view.voters):
+        yield from _about_failure_domains(view.voters)
     yield from _about_drained_members(view)
     yield from _about_releases(view)
     roles = {member.role for member in members}

@@ -16,7 +16,7 @@ from ...driver import Connection, Listener, Search, ServerInfo
 from ...driver.routing.known_cluster import KnownCluster
 from ...driver.routing.next_steps import advice_without_leader
 from ...driver.routing.remembered_members import search_with_others
-from ...errors import NoLeader
+from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...system.shell_command import shell_command
 from .node import Node, View
 from .probe import WaitRule, look, once_heard, once_led
@@ -39,6 +39,16 @@ class Leadership:
         if self._view.authority is None:
             raise NoLeader(self._view.no_members)
         return self._view.authority.members
+
+    def leads(self, wanted: str) -> bool:
+        """Whether the member with this whole name leads. Raises ConfigurationError, so that a typo is not a "no"."""
+        try:
+            node = self._view.find(wanted)
+        except InterfaceError as error:
+            raise ConfigurationError(error.message, advice="Give a member's whole address, host, name or id.") from None
+        if node.role is None:
+            raise ConfigurationError(f"{node.address} is not a member of this cluster")
+        return node.is_leader
 
     def no_leader(self) -> NoLeader:
         """The error to raise if there is no `leader`. In that case, every node was awaited."""

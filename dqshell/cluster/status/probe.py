@@ -172,7 +172,7 @@ class _Round:
         self._done = Inbox()
         self._deadline: Deadline | None = None  # None until the wait rule is satisfied
 
-    def view(self, addresses: Iterable[str]) -> tuple[View, Census]:
+    def view(self, addresses: Sequence[str]) -> tuple[View, Census]:
         """What these nodes say, and all members that they name. If none of them is a member, the known ones are
         asked."""
         census = self._census
@@ -187,6 +187,10 @@ class _Round:
         # While the named servers are of two clusters, neither is the one that is meant.
         if view.leader is not None and view.leader_is_confirmed and census.agrees_with(view.leader.members):
             census.tell_members(view.leader.members)
+            # Leaders do not update spares, whose lists therefore go on naming nodes that were removed.
+            view.nodes = [
+                node for node in view.nodes if node.role is not None or node.is_online or node.address in addresses
+            ]
         return view, census
 
     @property

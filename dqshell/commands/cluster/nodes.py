@@ -6,7 +6,7 @@ import click
 
 from ...cluster.status.lookup import Leadership, connect_to_leader, look_briefly
 from ...config.schema import MILLISECONDS, number
-from ...errors import Cancelled, ConfigurationError, ExitCode, Refused
+from ...errors import Cancelled, ConfigurationError, Error, ExitCode, Refused
 from ...monitoring.node_table import show_nodes, unconfirmed
 from ...system.shell_command import shell_command
 from ..framework.call import Call
@@ -28,23 +28,26 @@ _PROMETHEUS = "prometheus"
 @click.option("--exec", type=Kind("COMMAND"), help="with --watch: run this shell command once for each event")
 @show_options
 def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
-    """Ask every node of the cluster for its state, and show one row for each. A node that does not answer is shown with
-    its error. If nodes disagree about the leader or the members, that is reported below the table.
-
-    It also shows which nodes are drained or must be restarted, and their releases of dqlite. Nodes do not report a
-    version, so a release is a range, such as "1.12.0 to 1.18.1".
+    """Show each node with its role and its state, including those that are down.
 
     With --watch, a terminal shows latencies, leaders and events live. In a pipe, each change is a line of JSON.
-
-    With --exec, a shell command runs for each event; several may run at once. The variable EVENT is node_lost,
-    node_back, node_joined, node_left, role_changed or leader_changed. EVENT_TEXT describes the event in a sentence, and
-    EVENT_NODE, EVENT_BEFORE, EVENT_AFTER and EVENT_TIME have the details.
 
     Examples:
       dqshell nodes
       dqshell nodes --watch
       dqshell nodes --watch 5 --exec 'echo "$EVENT_TEXT" | mail -s dqlite root'
-      dqshell nodes -f json | jq -r '.[] | select(.online | not) | .address'
+      dqshell nodes -f json | jq -r '.[]|select(.role and (.online|not)).address'
+
+    On a terminal, a node in service is "leader", "follower", or "online" if it is a spare or there is no leader. A
+    state in capitals needs attention, and the lines below the table say why. They also tell if nodes disagree about the
+    leader or the members. A given server that is no member has no role.
+
+    It also shows which nodes are drained or must be restarted, and their releases of dqlite. Nodes do not report a
+    version, so a release is a range, such as "1.12.0 to 1.18.1".
+
+    With --exec, a shell command runs for each event; several may run at once. The variable EVENT is node_lost,
+    node_back, node_joined, node_left, role_changed or leader_changed. EVENT_TEXT describes the event in a sentence, and
+    EVENT_NODE, EVENT_BEFORE, EVENT_AFTER and EVENT_TIME have the details.
     """
     if watch is None:
         if exec is not None:
@@ -64,26 +67,42 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 
 @click.command(cls=Command)
 @click.option("--id", is_flag=True, help="print its id instead")
+@click.option(
+    "--is", "expected", type=Kind("NODE"), help="print nothing; exit with 0 if NODE leads, and 1 if another does"
+)
 @click.option("--fresh", is_flag=True, help="exit with 3 if no majority of the voters confirms it within --wait")
 @show_options
-def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> Result:
+def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: float | None) -> Result | ExitCode:
     """Print only the address of the leader. Exits with 3 if there is none.
 
-    A leader that has just lost its majority still claims to lead for some seconds. In that case, a notice follows the
-    address. With `--wait`, the command also waits for nodes that do not answer yet.
+    With `--is self`, the exit code tells whether the node on this machine leads. So a job that starts on every machine
+    can run only on the leader.
 
     Examples:
       dqshell leader
       dqshell leader --wait 60
       dqshell leader -f json
+      dqshell leader --is self && echo "this machine leads"
+
+    A leader that has just lost its majority still claims to lead for some seconds. In that case, a notice follows the
+    address. With `--wait`, the command also waits for nodes that do not answer yet.
+
+    --is implies --fresh, so a leader that is cut off does not count. NODE is a whole address, host, name or id, as
+    `nodes` shows it. If no member has that name, the exit code is 2.
     """
     console, target = call.console, call.target
     patient = wait is not None
     view = look_briefly(console, target)
-    if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
+    if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
         from ...cluster.status.survey import survey
 
         view = Leadership(survey(target, console, patient))
+    if expected is not None:
+        if view.leads(expected):
+            return ExitCode.OK
+        if call.at_prompt:  # nobody sees an exit code there
+            raise Error(f"{expected} is not the leader")
+        return ExitCode.FAILED
     if view.leader is None and target.wait:
         with connect_to_leader(console, target, patient) as connection:
             found = connection.server
@@ -103,6 +122,7 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
 
 @click.command(cls=Command)
 @click.argument("database", type=Kind("DATABASE"), required=False)
+@click.option("--until-green", is_flag=True, help="first wait until the cluster is green, for at most --wait seconds")
 @click.option(
     "--write", is_flag=True, help="also make a test write, which changes nothing, in DATABASE or the configured one"
 )
@@ -128,6 +148,7 @@ def health(
     call: Call,
     database: str | None = None,
     *,
+    until_green: bool,
     write: bool,
     prove: bool,
     require_leader: bool,
@@ -136,13 +157,26 @@ def health(
     cluster_label: str | None,
     format: str | None,
     quiet: bool,
+    verbose: int,
 ) -> Result | ExitCode:
-    """Check whether the cluster is green, degraded or without a quorum, and list its problems. If no member answers,
-    the state is "unknown": the cluster may work, although this machine does not reach it.
+    """Check whether the cluster is green, degraded or without a quorum, and list its problems.
 
-    The exit code is 0 if the cluster is healthy, even with warnings. It is 3 if there is no leader or it cannot be
-    reached, and 6 for any other problem. If there is no leader, the command waits up to `--wait` seconds for an
-    election.
+    The exit code is 0 if it is green, even with warnings. It is 3 if no leader can be reached, and 6 for any other
+    problem.
+
+    Examples:
+      dqshell health
+      sudo dqshell -C lxd health
+      dqshell health --until-green --wait 120
+      dqshell health --prove --write library
+      dqshell health -q --require-leader --max-latency 200
+      dqshell health -f prometheus
+
+    If no member answers, the state is "unknown": the cluster may work, although this machine does not reach it. If
+    there is no leader, the command waits up to `--wait` seconds for an election. With `--until-green`, it waits for
+    every problem to end, even if no node answers yet. The tests of `--write` and `--prove` are made once, after that.
+
+    A terminal gets a short report. A pipe, or `-v`, gets the full one.
 
     For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
     the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
@@ -167,14 +201,6 @@ def health(
     application's directory, or the folder of the cluster.yaml that names the servers. If you run it as root, it also
     finds the directory of a running program made with go-dqlite, on dqlite 1.16.5 or later. The disks of other machines
     are not checked.
-
-    Examples:
-      dqshell health
-      sudo dqshell -C lxd health
-      dqshell health --prove --yes
-      dqshell health --write library
-      dqshell health -q --require-leader --max-latency 200
-      dqshell health -f prometheus
     """
     from ...cluster.leadership.quorum_check import Unproven
     from ...monitoring import health_check, local_causes  # the other commands here do without the applications
@@ -183,7 +209,7 @@ def health(
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
-    request = health_check.Request(prove=prove, max_latency=max_latency, directory=directory)
+    request = health_check.Request(prove=prove, max_latency=max_latency, directory=directory, until_green=until_green)
     # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
     request.is_probe = format == _PROMETHEUS or quiet
     request.has_advice = format != _PROMETHEUS
@@ -197,10 +223,11 @@ def health(
     if prove and call.readonly:
         raise Refused("--prove refused: it moves the leadership, and this session is read-only")
     try:
-        _, target = call.console, call.target
+        console, target = call.console, call.target
     except ConfigurationError as error:
         raise local_causes.with_local_causes(error, call) from None
 
+    request.is_brief = console.on_terminal and not (format or quiet or verbose)
     checked = health_check.check(call, target, request)
     exit_code = checked.exit_code(require_leader)
     if exit_code is ExitCode.OK and isinstance(checked.proof, Unproven):

@@ -24,14 +24,14 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> Result:
     The page contains no private key, and no rows except the application's list of members. It does contain the names of
     databases and tables, and without --anonymous the addresses and names of the members.
 
+    Examples:
+      dqshell report > ticket.md
+      sudo dqshell -C lxd report --anonymous
+
     It also works when nodes are down; a section that is not available gives the reason. With -C, damage and elections
     are read from the application's data directory on this machine.
 
     With `-f json`, each section is an object with its title and its lines of Markdown.
-
-    Examples:
-      dqshell report > ticket.md
-      sudo dqshell -C lxd report --anonymous
     """
     try:
         call.target  # noqa: B018  it may ask a question, whose answer is for all parts

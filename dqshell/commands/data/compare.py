@@ -15,6 +15,7 @@ from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
 from ...errors import ExitCode, InterfaceError
 from ...history.lines import lines_of
+from ...output.steps import with_commands_apart
 from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
 from ...wording import counted
@@ -40,9 +41,16 @@ def compare(
 ) -> ExitCode:
     """Check that all nodes hold the same data, by comparing every page with the leader's.
 
-    Compares DATABASE, or all known databases. Others may write meanwhile. If a node differs, the exit code is 6, and
-    the first rows that differ are listed with both values. A node that lags behind has --wait seconds to catch up. If
-    it does not catch up, or does not answer, the exit code is 1.
+    Without DATABASE, it compares the configured database and all other known ones. The exit code is 6 if a node
+    differs, and 1 if one could not be compared.
+
+    Examples:
+      dqshell compare library
+      dqshell compare -f json | jq -r '.[] | select(.state == "differs") | .node'
+      dqshell compare --directory node1 --directory node2 --directory node3
+
+    Others may write meanwhile. The first rows that differ are listed with both values. A node that lags behind has
+    --wait seconds to catch up. If it does not catch up, or does not answer, it is not compared.
 
     Before it reports a difference, it makes a test write that changes no row and no table, and checks that the node
     applies it. --readonly forbids the test write, so only the writes of other clients can then show that the node is up
@@ -50,11 +58,6 @@ def compare(
 
     Each node copies the whole database in its memory, and serves no other client meanwhile. The nodes are asked one
     after another. The leader is asked once for each of them, and more often if something seems to differ.
-
-    Examples:
-      dqshell compare library
-      dqshell compare library -f json | jq -r '.[] | select(.state == "differs") | .node'
-      dqshell compare --directory node1 --directory node2 --directory node3
     """
     console = call.console
     with find_data(directory) as places:  # none without --directory
@@ -71,8 +74,10 @@ def compare(
             results.append(result)
             is_worth_a_line = not quiet or result.state != SAME
             if format is None and is_worth_a_line:
-                for line in _lines(result):
-                    console.line(line)
+                verdict, *rows = _lines(result)
+                console.paragraph(verdict)
+                for row in rows:
+                    console.line(row)
                 console.shown()
     console.progress("")  # with --quiet, nothing else may follow
     if format is not None:
@@ -80,7 +85,8 @@ def compare(
         console.show(columns, [_row(result) for result in results])
     states = {result.state for result in results}
     if DIFFERS in states:
-        console.notice(_advice(results, bool(directory)))
+        advice = _advice(results, bool(directory))
+        console.notice(with_commands_apart(advice) if console.is_for_a_person else advice)
         return ExitCode.NOT_HEALTHY
     if states & {BEHIND, UNKNOWN}:
         return ExitCode.FAILED
@@ -159,6 +165,6 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     remove = shell_command("dqshell", "remove", address)
     add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then replace {culprit}: run `{remove}`, stop it and move its data directory aside on "
-        f"its machine, start it as a new node, and run `{add}` here (or name its former role)"
+        f"back up first. Then replace {culprit}: run `{remove}`. On its machine, stop it, move its data directory "
+        f"aside, and start it as a new node. Then, with its former role, run `{add}` here"
     )

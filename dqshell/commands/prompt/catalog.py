@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 
 from click import Option
 
 from ...errors import EXIT_CODE_MEANINGS, Error, ExitCode
+from ...system.shell_command import GIVEN
 from ..framework.call import run_at_prompt
 from ..framework.catalog import COMMANDS as EVERYWHERE
 from ..framework.catalog import CommandEntry, split
 from ..framework.dot_command import DECLARED, DotCommandSpec, Shell
 from ..framework.options import connection_options, output_options
 from ..framework.parsing import options_of, together
+from ..framework.words import quoted
 from . import data, database, output, program, session  # noqa: F401  they declare commands
 
 # In the order of help.
@@ -55,14 +58,36 @@ class ClusterCommand(DotCommandSpec):
                 return COMMANDS[name].run(shell, rest)
         return super().run(shell, words)
 
-    def _call(self, shell: Shell, *arguments: str, **values: object) -> None:
-        """Run the command. An exit code that is not 0 is an error here."""
+    def _call(self, shell: Shell, *arguments: str, **values: object) -> bool:
+        """Run the command. An exit code that is not 0 stops further input, as an error does."""
         code = run_at_prompt(self._entry.load(), shell, *arguments, **self._fixed, **values)
-        if isinstance(code, ExitCode) and code is not ExitCode.OK:
-            message = f".{self._entry.name} has ended with exit code {int(code)}: {EXIT_CODE_MEANINGS[code]}"
-            raise Error(message).amended(exit_code=code)
+        if not isinstance(code, ExitCode) or code is ExitCode.OK:
+            return True
+        if shell.console.on_terminal and not shell.reads_script:  # the user has just read what is wrong
+            return shell.options.keeps_going
+        message = f".{self._entry.name} has ended with exit code {int(code)}: {EXIT_CODE_MEANINGS[code]}"
+        raise Error(message).amended(exit_code=code)
 
 
 _ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]
 _ALL.sort(key=lambda command: _GROUPS.index(command.group))
 COMMANDS: dict[str, DotCommandSpec] = {command.name: command for command in _ALL}
+
+
+def _as_dot_command(words: Sequence[str]) -> str:
+    """A suggested command of dqshell as it is typed at the prompt; "" if it needs a shell, as with -s or --help."""
+    command = COMMANDS.get(words[0]) if words else None
+    is_on_files = GIVEN.values.get("directory") or GIVEN.values.get("at")
+    if not isinstance(command, ClusterCommand) or is_on_files:
+        return ""
+    rest = list(words[1:])
+    if rest in (["--write", "--", "DATABASE"], ["--write", "--", GIVEN.values.get("opened")]):
+        rest = ["--write"]  # it goes to the session's database
+    rest = [word for word in rest if word != "--"]
+    flags = {flag for option in command.options for flag in option.opts}
+    if any(word.startswith("-") and word not in flags for word in rest):
+        return ""
+    return " ".join([f".{command.name}", *(word if shlex.quote(word) == word else quoted(word) for word in rest)])
+
+
+GIVEN.dot_command = _as_dot_command

@@ -14,6 +14,7 @@ from ...driver.routing.next_steps import choose
 from ...errors import ExitCode
 from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields
+from ...output.wrapping import between_words
 from ...recovery.data_owner import application_of, owner_of
 from ...recovery.data_places import find_data
 from ...recovery.diagnosis import Diagnosis
@@ -35,11 +36,20 @@ _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
 @click.command(cls=Command)
 @click.argument("dir", type=DIRECTORY, nargs=-1)
+@click.option("--directory", "more_directories", type=DIRECTORY, multiple=True, help="the same as DIR; repeatable")
 @output_options
 @data_options
-def inspect(call: Call, *directories: str) -> Result:
+def inspect(call: Call, *directories: str, more_directories: list[str]) -> Result:
     """Check a node's data directory for damage, without changing anything. DIR may also be a copy, or a .tar.gz
     archive. With -C, dqshell finds the directory of an application on this machine.
+
+    The exit code is 1 if there is damage. Of several directories, it names the newest.
+
+    Examples:
+      dqshell inspect /var/lib/app/data
+      sudo dqshell -C microk8s inspect
+      dqshell inspect node1 node2 node3
+      dqshell inspect node? -f json | jq -r '.[] | select(.newest) | .directory'
 
     The output shows which node the data belongs to, its last entry, the members and the databases. For any damage, it
     says whether the node starts, what is lost, and what to do; the exit code is then 1.
@@ -47,13 +57,8 @@ def inspect(call: Call, *directories: str) -> Result:
     With several directories, it also says which is the newest, and whether the others contain something that it lacks.
     If their logs have parted at a recovery, it counts the transactions that each side has on its own.
     The node may be running: only its files are read.
-
-    Examples:
-      dqshell inspect /var/lib/app/data
-      sudo dqshell -C microk8s inspect
-      dqshell inspect node1 node2 node3 -f json | jq -r '.[] | select(.newest) | .directory'
     """
-    paths = directories or call.data_directories()
+    paths = [*directories, *more_directories] or call.data_directories()
     console, cluster = call.console, call.application
     with find_data(paths) as places:
         inspections = []
@@ -68,9 +73,10 @@ def inspect(call: Call, *directories: str) -> Result:
         application = application_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
     lines: list[str] = []
     for inspection, reach in zip(inspections, reaches, strict=True):
-        lines += [*_report(inspection, reach), ""]
+        lines += [*_heading(inspection, console.on_terminal), *_report(inspection, reach), ""]
     if len(inspections) > 1:
-        lines += _describe_differences(inspections, newest)
+        for line in _describe_differences(inspections, newest):
+            lines.append(between_words(line, console.environment.width) if console.on_terminal else line)
     command = application.recover_command(newest.place.path)
     if command and not any(inspection.parting for inspection in inspections):
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
@@ -137,11 +143,18 @@ def _diagnosis_fields(diagnosis: Diagnosis) -> Fields:
     )
 
 
+def _heading(inspection: Inspection, on_terminal: bool) -> list[str]:
+    """The lines that name the directory and its node. A terminal gets the verdict first."""
+    shown, node = inspection.place.shown, _describe_node(inspection)
+    if not on_terminal:
+        return [shown, _labelled_line("node", node)]
+    verdict = "DAMAGED" if inspection.damage else "no damage found"
+    return [f"{shown}: {verdict}", *_labelled_text("node", node)]
+
+
 def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
-    """Yield the report on one directory, line by line."""
+    """Yield the rest of the report on one directory, line by line."""
     directory = inspection.directory
-    yield inspection.place.shown
-    yield _labelled_line("node", _describe_node(inspection))
     last_entry = f"{directory.last.index}, in term {directory.last.term}"
     if has_several_voters(directory):
         last_entry += "; the last ones may be unconfirmed"
@@ -155,8 +168,7 @@ def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
     yield from _labelled_rows("databases", databases)
     yield from _labelled_rows("snapshots", _snapshot_rows(inspection))
     yield _labelled_line("log", _describe_log(inspection))
-    width = _WIDTH_COLUMNS - len(_labelled_line("", ""))  # what is left beside the labels
-    yield from _labelled_rows("past", [[line] for line in wrap(str(reach or ""), width)])
+    yield from _labelled_text("past", str(reach or ""))
     for note in inspection.notes:
         yield ""
         if note.finding.file:
@@ -234,6 +246,11 @@ def _describe_log(inspection: Inspection) -> str:
 
 def _labelled_line(label: str, text: str) -> str:
     return f"  {label:<12}{text}"
+
+
+def _labelled_text(label: str, text: str) -> Iterator[str]:
+    width = _WIDTH_COLUMNS - len(_labelled_line("", ""))  # what is left beside the labels
+    return _labelled_rows(label, [[line] for line in wrap(text, width)])
 
 
 def _labelled_rows(label: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:

@@ -15,7 +15,7 @@ from ...driver.routing.absent import run_health_on
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
-from ...output.steps import step_lines
+from ...output.steps import step_lines, with_commands_apart
 from ...recovery import recover_directory
 from ...recovery.data_owner import application_of
 from ...recovery.data_places import DataPlace, find_data
@@ -69,22 +69,24 @@ def recover(
 ) -> None:
     """Form a new cluster from the remaining nodes, if a majority of the voters is permanently lost.
 
-    Stop all nodes first. DIR is the data directory of a remaining node, or a .tar.gz of it. With -C, dqshell finds the
-    directory of an application on this machine. Name all directories that you still have, so that the newest data is
-    used.
+    Stop all nodes first, and run it once, on one machine. Name all data directories that you still have, so that the
+    newest data is used.
 
-    Run it once, on one machine. It first asks the members, and refuses if they have a leader, or if one of them runs
+    Examples:
+      dqshell recover /var/lib/app --keep 10.0.0.1:9001,10.0.0.2:9001
+      dqshell recover /var/lib/app --keep 10.0.0.1 --move 10.0.0.1=10.0.9.1:9001
+      sudo dqshell -C microk8s recover --keep 10.0.0.1:19001
+      dqshell recover --undo /var/lib/app
+
+    DIR is the data directory of a remaining node, or a .tar.gz of it. With -C, dqshell finds the directory of an
+    application on this machine.
+
+    The command first asks the members, and refuses if they have a leader, or if one of them runs
     and rejects this machine. For a drill beside a running cluster, recover a copy, and give it another address with
     --move.
 
     Only one directory is replaced, in a single step, and its old content is kept beside it. The command then prints the
     next steps; the other nodes only need to be started. With --move, a node keeps its data under a new address.
-
-    Examples:
-      dqshell recover /var/lib/app --keep 10.0.0.1:9001,10.0.0.2:9001
-      dqshell recover /var/lib/app --keep 10.0.0.1:9001 --move 10.0.0.1:9001=10.0.9.1:9001
-      sudo dqshell -C microk8s recover --keep 10.0.0.1:19001
-      dqshell recover --undo /var/lib/app
     """
     paths = directories or call.data_directories()
     nodes = [node for part in ",".join(keep).split(",") if (node := part.strip())]
@@ -110,7 +112,7 @@ def recover(
         _show_plan(call, recovery, dry_run, force)
         _check_target(console, recovery, dry_run)
         if dry_run:
-            call.show(_result(recovery, dry_run=True))
+            call.show(_result(call, recovery, dry_run=True))
         elif recovery.is_written:
             _repeat_steps(call, recovery)
         else:
@@ -141,11 +143,11 @@ def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
         )
 
 
-def _result(recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
+def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None = None) -> Result:
     shown = recovery.target.shown
     write = f"write {shown} with the data of {recovery.source.shown}, and with the new members"
     left = [] if dry_run else list(next_steps(recovery))
-    text = [] if dry_run else step_lines(f"recovered: {shown}", left)
+    text = [] if dry_run else step_lines(f"recovered: {shown}", left, call.console)
     return Result.change(
         *text,
         steps=[] if recovery.is_written else [write],
@@ -172,7 +174,10 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool, force: bool) -> No
     console = call.console
     caveats = _possible_losses(recovery) + recovery.doubts
     for line in recovery.lines() + recovery.doubts:
-        if dry_run:
+        if console.on_terminal and console.shows_progress and not call.has_format:  # a person reads both streams
+            console.tell("notice", line, shown=False)  # for the log
+            console.paragraph(with_commands_apart(line))
+        elif dry_run:
             call.tell(line)
         elif line in caveats or line.endswith(tuple(recovery.obstacles)):
             console.caveat(line)
@@ -252,7 +257,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     before = carry_out(recovery)
     if not recovery.is_drill:
         remembered_clusters().end([ServerInfo(one.id, one.address, one.role) for one in recovery.kept])
-    call.show(_result(recovery, dry_run=False, kept_as=_as_named(shown, before)))
+    call.show(_result(call, recovery, dry_run=False, kept_as=_as_named(shown, before)))
     console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
@@ -264,7 +269,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
 def _repeat_steps(call: Call, recovery: Recovery) -> None:
     """Say again what is left to do after a recovery that is already written."""
     recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
-    call.show(_result(recovery, dry_run=False))
+    call.show(_result(call, recovery, dry_run=False))
     _explain_steps(call.console, recovery)
 
 
