@@ -383,7 +383,7 @@ def test_the_nodes_fit_a_terminal_of_eighty_columns(fresh_cluster: ClusterFactor
         assert len(lines) == 8  # the table, and the release below it
         cells = [cell.strip() for cell in lines[2 + leader].split("|")[1:-1]]
         node = cluster.nodes[leader - 1]
-        assert cells[:4] == [f"{node.id:x}", node.address, "voter", "yes"]
+        assert cells[:4] == [f"{node.id:x}", node.address, "voter", "leader"]
         cluster.kill(leader % 3 + 1)
         assert "cannot connect: connection refused" in "".join(terminal.run(".nodes"))
 
