@@ -18,6 +18,7 @@ import pytest
 
 from dqshell.driver import VOTER, Limits, Listener, Network, ServerInfo, Session
 from dqshell.driver.quirks.releases import Releases
+from dqshell.driver.transport.stream import WaitExpired
 from dqshell.errors import Cancelled, NodeUnreachable
 from dqshell.wire import messages
 from dqshell.wire.framing import HANDSHAKE, Frame, encode_frame
@@ -239,7 +240,7 @@ class _Stream:
             self._cluster.clock.elapsed += min(timeout, self._coming[0])
             self._coming[0] -= timeout
             if self._coming[0] > 0:
-                raise TimeoutError
+                raise WaitExpired
             del self._coming[0]
             self.last_wait = self._cluster.clock.monotonic()
         first = self._coming[0] if self._coming else SILENCE
@@ -247,7 +248,7 @@ class _Stream:
             return 0
         if first is SILENCE:
             self._cluster.clock.elapsed += timeout
-            raise TimeoutError
+            raise WaitExpired
         del self._coming[0]
         if isinstance(first, BaseException):
             raise type(first)(*first.args)

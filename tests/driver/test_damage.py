@@ -178,7 +178,7 @@ def test_whatever_goes_wrong_while_a_write_is_under_way_leaves_it_unknown(
 
         with monkeypatch.context() as patch:
             patch.setattr(Connection, "_only_frame", fail)
-            with pytest.raises(Abandoned, match="unexpected RuntimeError: nobody foresaw this") as caught:
+            with pytest.raises(Abandoned, match="nobody foresaw this") as caught:
                 session.run("INSERT INTO t VALUES (2)")
         assert caught.value.outcome is Outcome.UNKNOWN
         assert session.run("SELECT n FROM t").fetchall() == [(1,), (2,)]

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import errno
 import gc
 import signal
+import socket
 import sys
 from contextlib import closing, contextmanager
 from functools import partial
 from inspect import CO_GENERATOR
 from itertools import count
+from threading import current_thread, main_thread
 
 import pytest
 
 from dqshell import driver
-from dqshell.driver.transport.stream import Stream
 from dqshell.errors import Outcome
 
 pytestmark = pytest.mark.usefixtures("trusting")
@@ -104,30 +106,23 @@ def test_a_signal_at_any_call_of_a_write(cluster, database, sql, settings, caplo
     assert "restart" not in caplog.text
 
 
-def deletes_its_arguments(number, frame):
-    del number, frame
+def removes_itself(number, frame):
+    del frame
+    signal.signal(number, signal.SIG_IGN)
     raise TimeoutError("too late")
 
 
-def walks_the_stack(_reason, _number, frame):
-    while frame is not None:
-        frame = frame.f_back
-    raise TimeoutError("too late")
+def imitates_the_kernel(_number, _frame):
+    raise TimeoutError(errno.ETIMEDOUT, "too late")
 
 
-class Alarm:
-    def __call__(self, number, frame):
-        del number, frame
-        raise TimeoutError("too late")
-
-
-@pytest.mark.parametrize(
-    "handler", [deletes_its_arguments, partial(walks_the_stack, "slow"), Alarm(), Alarm().__call__]
-)
-def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, database, handler, monkeypatch):
-    send = Stream.send
+@pytest.mark.parametrize(("handler", "kind"), [(removes_itself, TimeoutError), (imitates_the_kernel, driver.Error)])
+def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, database, handler, kind, monkeypatch):
+    send = socket.socket.send
 
     def send_and_signal(*arguments):
+        if current_thread() is not main_thread():
+            return send(*arguments)
         monkeypatch.undo()
         sent = send(*arguments)
         signal.raise_signal(signal.SIGUSR1)
@@ -137,8 +132,8 @@ def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, datab
     with closing(connect()) as referee, closing(connect()) as program:
         program.execute("CREATE TABLE t (a)")
         program.execute("INSERT INTO t VALUES (1)")
-        monkeypatch.setattr(Stream, "send", send_and_signal)
-        with handled_by(handler), pytest.raises(TimeoutError, match="too late") as raised:
+        monkeypatch.setattr(socket.socket, "send", send_and_signal)
+        with handled_by(handler), pytest.raises(kind, match="too late") as raised:
             program.execute("INSERT INTO t VALUES (2)")
         assert raised.value.outcome is Outcome.UNKNOWN
         assert referee.execute("DELETE FROM t WHERE a = 2").rowcount <= 1

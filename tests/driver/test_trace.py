@@ -102,10 +102,11 @@ def test_a_bug_is_the_cause_of_an_error_with_an_outcome_and_writes_no_file(
         session.run("CREATE TABLE t(a)")
         with monkeypatch.context() as patch:
             patch.setattr(listener, "waiting", fail)  # called after the answer has come
-            with pytest.raises(Error, match="a bug in dqshell, or in code that it has called") as caught:
+            with pytest.raises(Error, match="planted") as caught:
                 session.run("INSERT INTO t VALUES (1)")
         assert session.run("SELECT a FROM t").fetchall() == [(1,)]
     assert caught.value.outcome is not Outcome.NOT_APPLIED
+    assert isinstance(caught.value, KeyError)
     assert isinstance(caught.value.__cause__, KeyError)
     assert not (tmp_path / "dqshell/bugs").exists()
 

@@ -25,9 +25,8 @@ from ...system.interrupts import raise_if_interrupted
 from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
-from ..transport.stream import MAX_SEND_BYTES, Stream
+from ..transport.stream import MAX_SEND_BYTES, Stream, WaitExpired, is_from_network
 from ..transport.tcp import GIVEN_UP
-from .signals import is_from_handler
 from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
 from .spool import Spool, is_last
 
@@ -279,18 +278,15 @@ class Exchange:
                     silent = 0.0
                     if self._silence is not None:
                         self._end_silence()
-                except TimeoutError as error:
-                    # With a number, it comes from the kernel, which has given the connection up.
-                    if error.errno is not None or is_from_handler(error):
-                        raise
+                except WaitExpired:
                     silent = self._watch(reply_timeout, silent + wait, is_sent=False)
         except BaseException as error:
-            if isinstance(error, OSError) and not is_from_handler(error):
+            if isinstance(error, OSError) and is_from_network(error):
                 lost = self._lost(error)
                 # From the first byte on, the node may have got the whole request.
-                raise self._broken(lost if sent else NotSent(lost.message)) from None
+                raise self._broken(lost if sent or self._stream.has_asked else NotSent(lost.message)) from None
             # A handler often raises just after a system call, whose count is then lost. It may have sent the rest.
-            if is_from_handler(error) and self._stream.has_asked and len(data) - sent <= MAX_SEND_BYTES:
+            if not isinstance(error, Error) and self._stream.has_asked and len(data) - sent <= MAX_SEND_BYTES:
                 self._may_be_incomplete = True
             else:
                 self.cleanup = None  # half a request has no answer
@@ -339,13 +335,13 @@ class Exchange:
             wait = self._wait(reply_timeout, silent)
             try:
                 received = self._stream.receive_into(self._buffer, wait, moment)
-            except OSError as error:
-                if is_from_handler(error):
-                    raise
-                if not isinstance(error, TimeoutError) or error.errno is not None:
-                    raise self._lost(error) from None
+            except WaitExpired:
                 silent = self._watch(reply_timeout, silent + wait, is_sent=True)
                 continue
+            except OSError as error:
+                if not is_from_network(error):
+                    raise
+                raise self._lost(error) from None
             if not received:
                 raise self._lost(None)
             if self._silence is not None:
@@ -381,7 +377,7 @@ class Exchange:
             if goes_on and silence.is_time_to_inquire(delay) and (inquiry := self._inquiry()):
                 silence.inquire(inquiry)
         except OSError as error:
-            if is_from_handler(error):
+            if not is_from_network(error):
                 raise
             raise self._given_up(error) from None
         except ConnectionDropped as error:
@@ -488,11 +484,11 @@ class Exchange:
         """The data that arrives within this time, if any. Raises ConnectionLost."""
         try:
             received = self._stream.receive_into(self._buffer, seconds)
+        except WaitExpired:
+            return self._buffer[:0]
         except OSError as error:
-            if is_from_handler(error):
+            if not is_from_network(error):
                 raise
-            if isinstance(error, TimeoutError) and error.errno is None:
-                return self._buffer[:0]
             raise self._lost(error) from None
         if not received:
             raise self._lost(None)

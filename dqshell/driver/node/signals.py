@@ -1,6 +1,6 @@
-"""Pass on what a program's signal handler raises during a statement, together with the statement's outcome.
+"""Pass on what a program raises during a statement, together with the statement's outcome.
 
-Python runs a handler between any two instructions, so its exception appears in the middle of the driver. The program
+A signal handler, a timer thread or a time limit of gevent raises its exception in the middle of the driver. The program
 must get that exception. It must also get the error that says what became of the statement. So we raise one exception
 that is an instance of both classes.
 
@@ -11,52 +11,22 @@ take the outcome of one statement for that of its call.
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
-from types import FrameType
 from typing import Any
 
-from ...errors import Cancelled, Error, Interrupted, Outcome
+from ...errors import Cancelled, Error, Interrupted, Outcome, bugs
 
 
-def is_from_handler(error: BaseException) -> bool:
-    """Whether a signal handler, or whatever else stops a program, raised this: neither the driver nor the system did.
+def is_from_program(error: BaseException) -> bool:
+    """Whether this exception belongs to the program that uses the driver, and so must keep its class.
 
-    A handler may have removed itself, or changed its arguments. So either sign is enough.
+    A library cannot tell a program's time limit from a bug. Our own program, which records bugs, can: its signal
+    handlers raise no ordinary exceptions.
     """
-    if isinstance(error, Error):
+    if isinstance(error, (Error, MemoryError)):
         return False
-    if not isinstance(error, Exception):
-        return True
-    step = error.__traceback__
-    while step is not None and step.tb_next is not None:
-        caller, step = step.tb_frame, step.tb_next
-        if _has_as_argument(step.tb_frame, caller) or _runs_installed_handler(step.tb_frame):
-            return True
-    return False
-
-
-def _has_as_argument(frame: FrameType, caller: FrameType) -> bool:
-    """Python calls a handler with the frame that it interrupts."""
-    for value in frame.f_locals.values():
-        if value is caller or (type(value) is tuple and any(item is caller for item in value)):  # also *args
-            return True
-    return False
-
-
-def _runs_installed_handler(frame: FrameType) -> bool:
-    if frame.f_globals.get("__name__", "").startswith("dqshell."):  # the usual case, and the search takes a while
-        return False
-    for number in signal.valid_signals():
-        handler = signal.getsignal(number)
-        while isinstance(handler, partial):
-            handler = handler.func
-        for function in handler, type(handler).__call__:  # it may be an object that can be called
-            if getattr(function, "__code__", None) is frame.f_code:
-                return True
-    return False
+    return not isinstance(error, Exception) or bugs.report_bug is None
 
 
 class _NoException(type):
@@ -152,6 +122,7 @@ def _combine(raised: BaseException, verdict: Error) -> BaseException:
     combined_class: Any = metaclass(raised_class.__name__, bases, members)
     combined: BaseException = combined_class.__new__(combined_class)
     combined.args = raised.args
+    combined.__cause__ = raised if isinstance(raised, Exception) else None
     vars(combined).update(vars(raised))
     _add_facts(combined, raised, verdict)
     return combined.with_traceback(raised.__traceback__)

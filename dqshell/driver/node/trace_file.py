@@ -13,7 +13,6 @@ from itertools import count
 from ... import __version__
 from ...errors import reason_of
 from .listener import Listener
-from .signals import is_from_handler
 
 
 class TraceFile:
@@ -58,7 +57,7 @@ class TraceFile:
             while data:
                 data = data[os.write(self._descriptor, data) :]
         except OSError as error:
-            if is_from_handler(error):
+            if error.errno is None:  # a program's own time limit
                 raise
             self.give_up(error)
 

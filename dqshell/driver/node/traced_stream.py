@@ -20,7 +20,7 @@ from ...errors import RemoteProtocolError, reason_of
 from ...system import clock
 from ...wire.framing import HANDSHAKE, HEADER, FilesStart, Frame, FrameReader
 from ..transport.stream import Stream
-from .signals import is_from_handler
+from .signals import is_from_program
 from .spool import is_last
 from .trace_file import TraceFile
 from .trace_text import describe_answer, describe_request, name_of_answer, name_of_request
@@ -95,18 +95,17 @@ class TracedStream:
         self._file.write(f"{self._name} {text}")
 
     def _note_failure(self, error: OSError) -> None:
-        is_only_a_pause = isinstance(error, TimeoutError) and error.errno is None  # the driver decides how long to wait
-        if not is_only_a_pause and not is_from_handler(error):
+        if error.errno is not None:  # otherwise, only a time limit has expired
             self._write(f"! lost: {reason_of(error)}")
 
     def _follow(self, note: Callable[[memoryview], None], data: memoryview) -> None:
-        """Call `note`. Whatever goes wrong there ends only the trace of this connection."""
+        """Call `note`. Data that it cannot read ends only the trace of this connection."""
         if not (self._is_readable and self._file.is_open):
             return
         try:
             note(data)
         except Exception as error:
-            if is_from_handler(error):
+            if is_from_program(error):
                 raise
             self._is_readable = False
             why = type(error).__name__

@@ -28,7 +28,7 @@ from ...wording import counted
 from ..bulk.batch import most_rows
 from ..bulk.insert import Bulk
 from ..bulk.pack import Pack
-from ..node.signals import came_after_commit, is_from_handler, verdict_of, with_other_outcome
+from ..node.signals import came_after_commit, verdict_of, with_other_outcome
 from ..sessions.binding import bound
 from ..sessions.session import Session
 from ..sessions.transaction import Lock
@@ -146,10 +146,12 @@ class ManyRows:
             self._send()
             try:
                 self._taken = self._values(chunk)
-            except Exception as error:
-                if is_from_handler(error):
-                    raise
+            except Error:
                 self._take(iter(chunk))  # up to the bad one
+            except Exception:
+                self._take(iter(chunk))  # an adapter fails again, at its row
+                self._taken = []  # no row is bad, so it was something like the program's time limit
+                raise
 
     def _values(self, rows: list[Any]) -> list[Value]:
         if not all(map(is_sequence, {*map(type, rows)})) or {*map(len, rows)} != {self._width}:

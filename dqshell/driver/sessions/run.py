@@ -36,7 +36,7 @@ from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params, Value
 from ..node.connection import Connection
-from ..node.signals import is_from_handler, with_outcome
+from ..node.signals import is_from_program, with_outcome
 from ..routing.reply import Result
 from .background import Keeper
 from .binding import bound
@@ -73,10 +73,11 @@ class Run:
 
     def result(self, params: Params | Mapping[str, Value] | BulkWork) -> Result:
         """Return the result. Raises an Error whose `outcome` says what became of the statement."""
-        result = None
+        result = values = None
         try:
             try:
-                values = self._check_and_bind(params)
+                values = self._bind(params)
+                self._check_connection()
                 result = self._on_a_leader(values)
                 self._after_success(result, values)
                 self._state.follow_members(self._sender.begun)
@@ -98,28 +99,33 @@ class Run:
             # A signal handler can raise anywhere, also in the clauses above. So this one is around them.
             if isinstance(error, Exception) and not isinstance(error, Error) and self._endangers_outcome(error):
                 raise self.settlement.after_unexpected(error) from error  # from one of those clauses
-            if not is_from_handler(error):
+            if not is_from_program(error):
                 raise
-            raise with_outcome(error, self._interrupted(has_succeeded=result is not None)) from None
+            if values is None and isinstance(error, Exception):  # the parameters have raised it
+                raise
+            verdict = self._interrupted(has_succeeded=result is not None)
+            raise with_outcome(error, verdict)  # noqa: B904, because it sets the cause
         finally:
             self._sender.phase = Phase.UNSENT
 
     # Attempts.
 
-    def _check_and_bind(self, params: Params | Mapping[str, Value] | BulkWork) -> Params | BulkWork:
-        """Check the parameters and the connection before anything is sent. Returns the values in their order."""
-        state, statement = self._state, self._statement
-        connection = state.link.connection
-        if connection is not None and not params and connection.has_sent(statement.sql):
+    def _bind(self, params: Params | Mapping[str, Value] | BulkWork) -> Params | BulkWork:
+        """Check the parameters. Returns the values in their order."""
+        connection, sql = self._state.link.connection, self._statement.sql
+        if connection is not None and not params and connection.has_sent(sql):
             # This query was checked and sent along with an earlier one. Only its answer is left to read.
             self._sender.was_sent_ahead = True
             return ()
-        if not isinstance(params, BulkWork):
-            params = bound(statement.sql, params)
-        state.check()
-        if state.transaction.is_lost:
-            state.transaction.offer(statement)
-        return params
+        return params if isinstance(params, BulkWork) else bound(sql, params)
+
+    def _check_connection(self) -> None:
+        """Notice a lost connection or transaction before anything is sent."""
+        if self._sender.was_sent_ahead:
+            return
+        self._state.check()
+        if self._state.transaction.is_lost:
+            self._state.transaction.offer(self._statement)
 
     def _on_a_leader(self, params: Params | BulkWork) -> Result:
         """Try one leader after another, as long as it is certain that nothing was applied."""
@@ -189,7 +195,10 @@ class Run:
         verdict = self.settlement.after_error(error, is_taken_back=isinstance(params, BulkWork))
         if self._statement.control == ROLLBACK and isinstance(verdict, TransactionLost):
             return self.settlement.in_lost_transaction()
-        raise self._with_objection(verdict, error) from None
+        try:
+            raise self._with_objection(verdict, error) from None
+        finally:
+            del verdict, error  # the traceback has these variables, and that cycle would keep a dropped session's locks
 
     def _with_objection(self, verdict: DatabaseError, cause: DatabaseError) -> DatabaseError:
         """Do not advise the user to run again what we would not. After a crash, nobody leads who could be asked."""
@@ -239,14 +248,14 @@ class Run:
     def _endangers_outcome(self, error: Exception) -> bool:
         """Whether an exception that is not one of ours must be replaced by an error that has an outcome."""
         phase = self._sender.phase
-        if is_from_handler(error):
+        if is_from_program(error):
             return False  # it gets its outcome in `result`
         if isinstance(error, OSError):  # from a listener that writes to a file or a terminal
             return phase is Phase.COMMITTING
         return phase is not Phase.UNSENT or isinstance(error, MemoryError)
 
     def _interrupted(self, has_succeeded: bool) -> Error:
-        """The outcome after a signal handler has raised."""
+        """The outcome after the program has raised, for example in a signal handler."""
         if has_succeeded and self._statement.lasts and not self._state.transaction.in_progress:
             return interrupted_behind(self._statement.sql)
         verdict = self.settlement.after_interrupt(self._sender.phase)
@@ -285,7 +294,7 @@ class Run:
             self._note_failure(error, connection, params)
             raise self.settlement.after_error(error).amended(Effect.INCOMPLETE_RESULT, statement=sql) from None
         except BaseException as error:
-            if isinstance(error, GeneratorExit) or not is_from_handler(error):
+            if isinstance(error, GeneratorExit) or not is_from_program(error):
                 raise
             raise with_outcome(error, self.settlement.after_interrupt(Phase.HARMLESS)) from None
         finally:

@@ -29,12 +29,20 @@ MAX_SEND_BYTES = 1 << 16  # for one system call. If a signal hides its count, we
 _PERHAPS_TLS = "If the node expects TLS, name your certificate: --cert, --key (and --transport for LXD or Incus)."
 
 
+class WaitExpired(TimeoutError):
+    """One of our own waits has reached its limit. Only this proves that nothing was sent or received."""
+
+
+def is_from_network(error: OSError) -> bool:
+    """Whether the kernel, TLS or one of our waits raised this. A program's own TimeoutError has no number."""
+    return error.errno is not None or isinstance(error, WaitExpired)
+
+
 class Stream:
     """Bytes to and from one peer.
 
-    Raises OSError as the kernel reports it. TimeoutError has an errno only if the kernel gave up the peer. If
-    `receive_into` returns 0, the stream has ended. The socket never blocks: `wait` does all the waiting, and raises
-    Cancelled.
+    Raises OSError as the kernel reports it, and WaitExpired. If `receive_into` returns 0, the stream has ended. The
+    socket never blocks: `wait` does all the waiting, and raises Cancelled.
 
     `if_ended` and `if_silent` are hints for the user if the peer closes the connection, or stays silent, before it has
     answered anything.
@@ -85,7 +93,9 @@ class Stream:
             self.has_asked = True
             return self._socket.send(data)
         except OSError as error:
-            self.has_asked = not self._awaited(error, POLLOUT)
+            # A socket that has really failed has no peer any more. Otherwise, a signal handler may have raised this.
+            if self._awaited(error, POLLOUT) or (is_from_network(error) and not self.peer_address):
+                self.has_asked = False
             raise
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
@@ -96,7 +106,7 @@ class Stream:
         if self.has_asked:
             self.has_asked = False
             if self._answers_later and not clock.wait(self._socket.fileno(), POLLIN, timeout, moment):
-                raise TimeoutError
+                raise WaitExpired
         else:
             if self._quickack:
                 self._socket.setsockopt(socket.IPPROTO_TCP, _QUICKACK, 1)  # type: ignore[arg-type]
@@ -116,7 +126,7 @@ class Stream:
                     raise
             end = end or clock.monotonic() + timeout
             if not clock.wait(self._socket.fileno(), events, end - clock.monotonic(), moment):
-                raise TimeoutError
+                raise WaitExpired
             if timeout:
                 self.last_wait = clock.monotonic()
 

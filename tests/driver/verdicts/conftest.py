@@ -3,10 +3,17 @@
 import pytest
 
 from dqshell.driver import Network
+from dqshell.errors import Error, bugs
 from tests.driver.simulated import sim
 from tests.driver.verdicts.threads import threads
 
 __all__ = ["no_search_for_lost_packets", "sim", "threads"]
+
+
+@pytest.fixture
+def records_bugs(monkeypatch):
+    """The driver runs in our own program, where an unexpected exception is a bug."""
+    monkeypatch.setattr(bugs, "report_bug", lambda error: Error(f"unexpected {type(error).__name__}"))
 
 
 @pytest.fixture(autouse=True)

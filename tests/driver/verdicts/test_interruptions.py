@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 import pytest
 
 from dqshell import errors
@@ -54,6 +52,7 @@ def test_ctrl_c_leaves_only_a_commit_unknown(sim, script, sql, outcome, state):
 
 @pytest.mark.parametrize("fault", [BUG, Fault(MemoryError())], ids=["bug", "memory"])
 @pytest.mark.parametrize(("script", "sql", "outcome", "state"), WAITING)
+@pytest.mark.usefixtures("records_bugs")
 def test_an_unexpected_exception_leaves_only_a_commit_unknown(sim, script, sql, outcome, state, fault):
     session = sim.session(*script)
     sim.fail(sql, fault.but(runs=True))
@@ -84,15 +83,14 @@ def test_a_program_gets_its_own_exception_with_the_outcome(sim, raised):
     assert caught.value.outcome is Outcome.UNKNOWN
 
 
-def test_the_ordinary_exception_of_a_signal_handler_is_not_taken_for_a_bug(sim):
-    def handler(_number, _frame):
-        raise LookupError
-
-    session = sim.session()
-    sim.fail(INSERT, BUSY.but(then=lambda: handler(14, sys._getframe())))
-    with pytest.raises(LookupError) as caught:
-        session.run(INSERT)
-    assert caught.value.outcome is Outcome.UNKNOWN
+@pytest.mark.parametrize("kind", [LookupError, TimeoutError])
+@pytest.mark.parametrize(("script", "sql", "outcome", "state"), WAITING)
+def test_the_ordinary_exception_of_a_program_is_not_taken_for_a_bug(sim, script, sql, outcome, state, kind):
+    session = sim.session(*script)
+    sim.fail(sql, Fault(kind("too late")).but(runs=True))
+    with pytest.raises(kind, match="too late") as caught:
+        session.run(sql)
+    assert (caught.value.outcome, session.node, session.transaction.state) == (outcome, None, state)
 
 
 @pytest.mark.parametrize(
@@ -149,6 +147,7 @@ def test_an_interrupt_during_our_own_question_loses_the_transaction_but_leaves_n
 
 
 @pytest.mark.parametrize("kind", [OLDEST, NEWEST], ids=str)
+@pytest.mark.usefixtures("records_bugs")
 def test_a_bug_before_the_first_byte_of_a_write_leaves_nothing_unknown(sim, monkeypatch, kind):
     sim.kind = kind
     session = sim.session(OTHER_INSERT)
@@ -172,6 +171,7 @@ def test_the_exception_of_a_programs_own_parameters_stays_as_it_is(sim):
     assert not hasattr(caught.value, "outcome")
 
 
+@pytest.mark.usefixtures("records_bugs")
 def test_a_failure_of_the_terminal_gets_an_outcome_only_during_a_commit(sim, monkeypatch):
     session = sim.session()
     monkeypatch.setattr(Counters, "succeeded", raising(BrokenPipeError()))
@@ -181,6 +181,7 @@ def test_a_failure_of_the_terminal_gets_an_outcome_only_during_a_commit(sim, mon
 
 
 @pytest.mark.parametrize("raised", [ZeroDivisionError(), BrokenPipeError()], ids=repr)
+@pytest.mark.usefixtures("records_bugs")
 def test_an_exception_while_a_failure_is_reported_does_not_hide_an_unknown_outcome(sim, raised):
     session = sim.session()
     sim.fail(INSERT, CRASH)
@@ -215,6 +216,7 @@ def test_a_reader_that_stops_early_is_no_interrupt(sim):
     assert session.node == N1
 
 
+@pytest.mark.usefixtures("records_bugs")
 def test_a_bug_in_a_long_result_is_not_taken_for_an_interrupt(sim):
     session = sim.session()
     sim.fail(MANY_ROWS, BUG.but(pages=1))

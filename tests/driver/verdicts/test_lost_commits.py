@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+
 import pytest
 
 from dqshell import errors
@@ -270,7 +272,9 @@ def test_a_missing_database_is_not_asked_for_its_size(sim, tmp_path):
 
 def test_a_large_commit_that_could_not_be_sent_marks_nobody(sim):
     session = sim.session("BEGIN", LARGE_INSERT)
-    breaks = held_up().but(then=lambda: setattr(sim.streams[0], "send", raising(BrokenPipeError())))
+    breaks = held_up().but(
+        then=lambda: setattr(sim.streams[0], "send", raising(BrokenPipeError(errno.EPIPE, "Broken pipe")))
+    )
     sim.fail("SELECT total_changes()", breaks)
     assert (type(failure(session, "COMMIT")), sim.weights, sim.told.warnings) == (errors.TransactionLost, {}, [])
 

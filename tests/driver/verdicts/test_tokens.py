@@ -360,6 +360,7 @@ def test_a_commit_or_claim_that_is_stopped_stays_unknown_and_is_stored(sim, once
 
 
 @pytest.mark.parametrize(("script", "sql"), [([], INSERT), (["BEGIN", INSERT], "COMMIT")])
+@pytest.mark.usefixtures("records_bugs")
 def test_a_bug_after_the_commit_is_never_called_not_applied(sim, once, monkeypatch, script, sql):
     session = once(*script)
     monkeypatch.setattr(Counters, "succeeded", lambda *arguments: 1 / 0)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import sys
+import errno
 from contextlib import suppress
 from threading import current_thread, main_thread
 
@@ -140,11 +140,8 @@ def test_a_node_that_has_reset_the_connection_is_not_waited_for(sim, session):
 
 
 def test_the_timeout_of_a_programs_alarm_is_not_taken_for_a_silent_node(sim, session):
-    def handler(_number, _frame):
-        raise TimeoutError
-
     _kept = session.run(MANY_ROWS)
-    sim.streams[0].receive_into = lambda *_: handler(14, sys._getframe())
+    sim.streams[0].receive_into = raising(TimeoutError())
     with pytest.raises(TimeoutError):
         session.close()
     assert not is_discarding()
@@ -170,7 +167,12 @@ def test_a_write_waits_for_a_query_that_was_sent_along_while_its_node_leads(sim,
 
 @pytest.mark.parametrize(
     ("event", "is_relayed", "warns"),
-    [(END, False, False), (END, True, True), (OSError("TLS has failed"), True, True), (DROPPED.answer, False, True)],
+    [
+        (END, False, False),
+        (END, True, True),
+        (OSError(errno.EPROTO, "TLS has failed"), True, True),
+        (DROPPED.answer, False, True),
+    ],
 )
 @pytest.mark.parametrize("is_wanted", [False, True])
 def test_a_failed_connection_leaves_its_query_open_unless_the_node_has_ended(
