@@ -70,13 +70,11 @@ class InsertStatement(BulkWork):
 
     def __init__(
         self,
-        session: Session,
         around: tuple[str, str],
         width: int,
         meanwhile: Callable[[], bool] | None,
         defaults: Mapping[int, str],
     ) -> None:
-        self.session = session
         self._meanwhile = meanwhile
         self._to_encode: deque[Pack] = deque()  # while the server works
         self._to_send: deque[Pack] = deque()  # with the running statement; all have the same size
@@ -101,7 +99,7 @@ class InsertStatement(BulkWork):
             values[place] = f"CASE {value} WHEN x'{DEFAULT.hex()}' THEN {default} ELSE {value} END"
         return f"({','.join(values)})"
 
-    def run(self, packs: Sequence[Pack]) -> None:
+    def run(self, session: Session, packs: Sequence[Pack]) -> None:
         """Insert these rows."""
         self._to_encode = deque(pack for pack in packs if not pack.is_encoded)
         self.changed = 0
@@ -110,7 +108,7 @@ class InsertStatement(BulkWork):
                 self._statements[count] = Statement(self.sql(count))
             self._to_send = deque(same_size)
             self.requests = len(self._to_send)
-            self.session.run(self._statements[count], self)
+            session.run(self._statements[count], self)
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Run the statement for each pack. After Busy, the next call goes on with the pack that was refused."""
@@ -137,7 +135,8 @@ class InsertStatement(BulkWork):
 class Batch:
     """Rows that are committed together. If it `stops`, nothing is inserted after the first bad row."""
 
-    def __init__(self, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
+    def __init__(self, session: Session, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
+        self._session = session
         self._insert = insert
         self._packs = packs
         self._stops = stops
@@ -159,7 +158,7 @@ class Batch:
         self._is_saved = False
         if not careful:
             try:
-                self._insert.run(self._packs)
+                self._insert.run(self._session, self._packs)
             except _ROW_ERRORS as error:
                 raise BadRow(error) from None
             self.sent = sum([pack.count for pack in self._packs])
@@ -190,13 +189,13 @@ class Batch:
 
     def _attempt(self, pack: Pack) -> Error | None:
         """Insert all of these rows or none, regardless of conflict clauses and triggers. Returns the error, if any."""
-        session = self._insert.session
+        session = self._session
         try:
             pack.encode()
             if not self._is_saved:
                 session.run(f"SAVEPOINT {_SAVEPOINT}")
                 self._is_saved = True
-            self._insert.run([pack])
+            self._insert.run(session, [pack])
         except _ROW_ERRORS as error:
             if not session.transaction.is_open:
                 raise BadRow(error) from None
@@ -208,5 +207,5 @@ class Batch:
 
     def _release(self) -> None:
         if self._is_saved:
-            self._insert.session.run(f"RELEASE {_SAVEPOINT}")
+            self._session.run(f"RELEASE {_SAVEPOINT}")
         self._is_saved = False

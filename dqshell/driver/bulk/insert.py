@@ -87,7 +87,7 @@ class Bulk:
         if around is None:
             names = f"({','.join(columns)})" if columns else ""
             around = f"INSERT INTO {table}{names} VALUES", ""
-        self._insert = InsertStatement(session, around, len(columns) or width, meanwhile, defaults or {})
+        self._insert = InsertStatement(around, len(columns) or width, meanwhile, defaults or {})
         self._meanwhile = meanwhile
         self._most_rows = max(rows, 1)
         self._most_bytes = size
@@ -171,7 +171,7 @@ class Bulk:
                 self._commit(packs[begin : begin + few], careful=True)
 
     def _batch(self, packs: Sequence[Pack]) -> Batch:
-        return Batch(self._insert, packs, stops=self._reject is None)
+        return Batch(self._session, self._insert, packs, stops=self._reject is None)
 
     def _commit(self, packs: Sequence[Pack], careful: bool = False) -> None:
         """Commit these packs in one transaction: all rows, or with `careful` all except the bad ones.

@@ -62,8 +62,8 @@ def _waits_for_checkpoint(
 
     @wraps(request)
     def repeat(connection: Connection, /, *arguments: _P.args, **named: _P.kwargs) -> _T:
-        deadline = Deadline(connection.timeout)
-        while not deadline.has_passed:
+        deadline = None
+        while deadline is None or not deadline.has_passed:
             try:
                 answer = request(connection, *arguments, **named)
             except Busy as error:
@@ -72,6 +72,7 @@ def _waits_for_checkpoint(
             else:
                 if not isinstance(answer, messages.Failure) or (answer.code, answer.message) != _IN_CHECKPOINT:
                     return answer
+            deadline = deadline or Deadline(connection.timeout)
             try:
                 deadline.pause(_RETRY_PAUSE_SECONDS)
             except BaseException:
@@ -533,7 +534,10 @@ class Connection(Exchange, ABC):
             _log.debug("%s answered with code %d: %s", self.address, response.code, type(error).__name__)
             if not error.survives:
                 self.close()
-            raise error
+            try:
+                raise error
+            finally:
+                del error  # its traceback has this variable, and that cycle would keep a dropped session and its locks
         raise self._broken(RemoteProtocolError(f"answered with {answer}"))
 
     def _decode(self, frame: Frame) -> messages.Response:

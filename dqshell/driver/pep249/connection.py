@@ -142,7 +142,8 @@ class Connection:
         return not self.session._state.link.kind.may(LOSES_RETURNING)
 
     def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
-        self._check()
+        self._check_open()
+        self._notice_fork()
         return (factory or Cursor)(self)
 
     def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
@@ -159,26 +160,34 @@ class Connection:
 
     def commit(self) -> None:
         """Commit the transaction, if there is one. Raises TransactionLost if it was lost."""
-        self._check()
-        if self.in_transaction:
-            self.run(Statement(COMMIT))
+        self._end_transaction(COMMIT)
 
     def rollback(self) -> None:
         """Roll back the transaction, if there is one."""
-        self._check()
-        if self.in_transaction:
-            self._arriving = None  # the session gives up these rows
-            self.run(Statement(ROLLBACK))
+        self._end_transaction(ROLLBACK)
+
+    def _end_transaction(self, sql: str) -> None:
+        """As in sqlite3, first wait for the statement of another thread, which may be about to begin a transaction."""
+        self._notice_fork()
+        with self._lock:
+            self._check_open()
+            if self.in_transaction:
+                if sql == ROLLBACK:
+                    self._arriving = None  # the session gives up these rows
+                self.run(parsed(sql))
 
     def close(self) -> None:
         """Disconnect. This rolls back an open transaction."""
         self._is_closed = True
-        self.session.close()
+        self._notice_fork()
+        with self._lock:  # or another thread's statement could lose its BEGIN, and be applied at once
+            self.session.close()
 
-    def _check(self) -> None:
-        """Refuse to use a closed connection, and notice a fork."""
+    def _check_open(self) -> None:
         if self._is_closed:
             raise Closed("the connection is closed")
+
+    def _notice_fork(self) -> None:
         if self._process != getpid():
             # Another thread of the parent may have held the lock during the fork.
             self._process, self._lock = getpid(), RLock()
@@ -194,6 +203,7 @@ class Connection:
 
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
+        self._check_open()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
         if ends and (self.is_supervised or self._many):
             owner = "run_transaction" if self.is_supervised else "executemany"
@@ -227,7 +237,7 @@ class Connection:
 
     def _take_turn(self) -> RLock:
         """Keep other threads out, which would read the answers to our statement. The caller releases the lock."""
-        self._check()
+        self._notice_fork()
         lock = self._lock
         if not lock.acquire(blocking=False):
             raise ProgrammingError(
@@ -259,14 +269,14 @@ class Connection:
             self._prepare(statement, may_begin)
             is_pragma = statement.verb == "PRAGMA" and not values
             result = self._pragma(statement) if is_pragma else self.session.run(statement, values)
+            if result.columns is None:
+                return result, None
+            self._arriving = rows = Unfetched(result.pages)
+            return result, rows
         except (BusySnapshot, ProgrammingError) as error:
             raise _for_programs(error) from error.__cause__
         finally:
             lock.release()
-        if result.columns is None:
-            return result, None
-        self._arriving = rows = Unfetched(result.pages)
-        return result, rows
 
     def _pragma(self, statement: Statement) -> Result:
         """Run a PRAGMA, or answer it here: busy_timeout, and foreign_keys where it is postponed."""
@@ -398,6 +408,14 @@ class Cursor:
         Raises Error.
         """
         self._begin()
+        lock = self.connection._take_turn()  # so that no other thread ends a transaction in the middle of the script
+        try:
+            self._run_script(script)
+        finally:
+            lock.release()
+        return self
+
+    def _run_script(self, script: str) -> None:
         connection = self.connection
         try:
             if not connection.autocommit:
@@ -421,7 +439,6 @@ class Cursor:
                 raise after_changes(error, f"the first {counted(applied, 'statement')} of the script") from None
             if commits:
                 applied = number
-        return self
 
     def _remaining_rows(self) -> Iterator[Any]:
         if self._is_closed:

@@ -305,10 +305,16 @@ class _Watcher:
             self._watched.add(keeper)
             if is_reading:
                 self._reading.add(keeper)
-            if not self._is_running:
-                with suppress(Error):  # no thread is left; the statement has succeeded all the same
-                    start_thread(self._run, (), daemon=not _is_worker())
-                    self._is_running = True
+            if self._is_running:
+                return
+            self._is_running = True
+        # Under gevent, the start lets others run. They would wait for ever for a lock that it has not patched.
+        try:
+            start_thread(self._run, (), daemon=not _is_worker())
+        except BaseException as error:
+            self._is_running = False
+            if not isinstance(error, Error):  # if no thread is left, the statement has succeeded all the same
+                raise
 
     def remove(self, keeper: Keeper) -> None:
         with self._lock:

@@ -13,6 +13,8 @@ class BulkWork:
     """Replaces the parameters of a statement to do more work than one statement. Only inside a transaction.
 
     It does not report what it changes, or what remains after a failure. The caller must roll that back.
+
+    The session keeps the last one. So it must not refer to the session, or a dropped session would keep its locks.
     """
 
     requests = 1  # into which it is divided

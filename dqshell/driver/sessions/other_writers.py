@@ -69,10 +69,7 @@ class OtherWriters:
     def watch(self, link: Link, node: str) -> None:
         """Look from a thread, for as long as anybody keeps this object."""
         ids = frozenset(member.id for member in link.members)
-        try:
-            _watches.add(self, _Place(node, link.database, ids, repr(link.network.via.routes)), link.network)
-        except Error:
-            self.is_blind = True
+        _watches.add(self, _Place(node, link.database, ids, repr(link.network.via.routes)), link.network)
 
     def see(self, now: float, version: int, pages: int) -> None:
         """Take note of a look that began at the time `now`."""
@@ -110,12 +107,22 @@ class _Watches:
         self._served: dict[_Place, WeakSet[OtherWriters]] = {}
 
     def add(self, writers: OtherWriters, place: _Place, network: Network) -> None:
-        """Raises OperationalError if no thread is left."""
         with self._lock:
-            if place not in self._served:
-                start_thread(self._keep_looking, (place, network))
-                self._served[place] = WeakSet()
-            self._served[place].add(writers)
+            is_new = place not in self._served
+            self._served.setdefault(place, WeakSet()).add(writers)
+        if is_new:
+            try:
+                start_thread(
+                    self._keep_looking, (place, network)
+                )  # without the lock, which gevent may not have patched
+            except Error as error:
+                self._give_up(place, error)
+
+    def _give_up(self, place: _Place, error: Error) -> None:
+        _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
+        with self._lock:
+            for writers in self._served.pop(place):
+                writers.is_blind = True
 
     def _keep_looking(self, place: _Place, network: Network) -> None:
         try:
@@ -124,10 +131,7 @@ class _Watches:
                 while self._look(place, connection):
                     clock.sleep_uninterrupted(_POLL_SECONDS)
         except Error as error:
-            _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
-            with self._lock:
-                for writers in self._served.pop(place):
-                    writers.is_blind = True
+            self._give_up(place, error)
 
     def _look(self, place: _Place, connection: Connection) -> bool:
         """Returns whether anybody has wanted it."""

@@ -221,6 +221,7 @@ class Session:
 
     def close(self) -> None:
         """Close the connection. The server rolls back an open transaction."""
+        self._check_process()
         with self.keeper:
             self._end_once()
             self._state.drop("the session was closed", quietly=True)
@@ -229,9 +230,10 @@ class Session:
             self.counters.forget()
 
     def _check_process(self) -> None:
-        """In a forked child, leave the connection and the commit tokens to the parent."""
+        """In a forked child, leave the connection and the commit tokens to the parent. Call it before `with keeper`."""
         if self._process != getpid():
             self._process = getpid()
+            self.keeper.leave_to_parent()  # again, because gevent may have patched the locks since the fork
             self._state.leave_to_parent()
             self._begin_once(self.exactly_once)
 
@@ -317,6 +319,7 @@ class Session:
 
     def connect(self) -> None:
         """Connect to the leader if necessary. Raises NoLeader, Refused, TransactionLost."""
+        self._check_process()
         with self.keeper:
             self.check()
             self._state.ready()
