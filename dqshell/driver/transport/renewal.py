@@ -6,6 +6,7 @@ New files alone are no reason: nodes go on with the old certificates until they 
 from __future__ import annotations
 
 import os
+import ssl
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -41,6 +42,7 @@ class Renewing:
         self._tls = replace(tls, **self._files)
         self._new_client = new_client
         self._dial_with = dial_with
+        self._context_class = ssl.SSLContext
         self._version = None
         with suppress(ConfigurationError):  # the client explains it better
             self._version = self._version_of_files()
@@ -48,7 +50,11 @@ class Renewing:
         self._dial = dial_with(self._client)
 
     def dial(self, address: str, deadline: float) -> Stream:
-        if self._client.was_rejected:
+        if self._context_class is not ssl.SSLContext:  # gevent has patched ssl, which breaks all older contexts
+            self._version = None
+            self._renew()
+            self._context_class = ssl.SSLContext
+        elif self._client.was_rejected:
             self._renew()
         used = self._dial
         try:

@@ -1,6 +1,8 @@
 """A program that keeps running outlasts the renewal of the certificates in its files."""
 
 import shutil
+import subprocess
+import sys
 from contextlib import suppress
 from unittest.mock import Mock
 
@@ -77,3 +79,21 @@ def test_the_passphrase_is_asked_for_only_once(files, shared, other, tmp_path):
     encrypted(install(other).key, "sesame", tmp_path)
     assert reaches(dial, over_tls(other))
     ask.assert_called_once()
+
+
+PATCHED_LATE = """
+import sys
+import gevent.monkey
+from dqshell.driver import Network
+from dqshell.driver.transport import Tls, dialer
+
+dial = dialer("tls", Tls(*sys.argv[2:]))
+gevent.monkey.patch_all()
+print(Network(10, dial).connect(sys.argv[1]).leader().id)
+"""
+
+
+def test_gevent_may_patch_ssl_after_the_certificates_were_read(shared):
+    with listener(over_tls(shared)) as address:
+        command = [sys.executable, "-c", PATCHED_LATE, address, *shared]
+        assert subprocess.check_output(command, text=True, timeout=60) == "7\n"
