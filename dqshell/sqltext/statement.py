@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import cached_property, lru_cache
-from itertools import islice, pairwise
+from itertools import pairwise
 
 from ..errors import ProgrammingError
 from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS
@@ -23,6 +23,7 @@ BEGIN, COMMIT, ROLLBACK = "BEGIN", "COMMIT", "ROLLBACK"
 SAVEPOINT, RELEASE, ROLLBACK_TO = "SAVEPOINT", "RELEASE", "ROLLBACK TO"
 _CONTROLS = {BEGIN: BEGIN, COMMIT: COMMIT, "END": COMMIT, ROLLBACK: ROLLBACK, SAVEPOINT: SAVEPOINT, RELEASE: RELEASE}
 _MAX_CACHED_CHARACTERS = 4096  # longer texts are rarely run twice
+_USUAL_CONTROLS = (BEGIN, "BEGIN IMMEDIATE", COMMIT, ROLLBACK)
 _READS = frozenset(("SELECT", "VALUES"))
 
 
@@ -43,6 +44,7 @@ class Statement:
     makes_temporary   creates a temporary object or attaches a database
     lasts             may change something that outlives the connection, or begins or ends a transaction
     writes            may change something that outlives the connection, and is no transaction control
+    takes_write_lock  other connections may be unable to write from now until the end of its transaction
     deletes_database  is PRAGMA delete_database, also after EXPLAIN
     """
 
@@ -54,7 +56,7 @@ class Statement:
         self.control = self.savepoint = self.pragma_schema = ""
         self.pragma: tuple[str, str | None] | None = None
         self.reads = self.yields_rows = self.changes_rows = self.returning = False
-        self.is_local = self.deletes_database = False
+        self.is_local = self.deletes_database = self.takes_write_lock = False
         self.verb, words = _verb_and_rest(sql)
         if self.verb in _READS:
             self.yields_rows = True
@@ -77,18 +79,12 @@ class Statement:
         self.makes_temporary = self.is_local and self.pragma is None
         self.lasts = not (self.reads or self.is_local)
         self.writes = self.lasts and not self.control
+        self.takes_write_lock |= self.writes
 
     @cached_property
     def target(self) -> StatementTarget | None:
         """The table whose rows it changes, or the object that it creates, alters or drops."""
         return target_of(self.sql, self.verb)
-
-    @property
-    def takes_write_lock(self) -> bool:
-        """Whether other connections may be unable to write from this statement until the end of its transaction."""
-        if self.control == BEGIN:
-            return list(islice(tokens(self.sql), 1, 2)) in (["IMMEDIATE"], ["EXCLUSIVE"])
-        return self.writes
 
     def mentions(self, text: str) -> bool:
         """Whether this text, given in small letters, stands anywhere in it, even in a comment or a value.
@@ -146,6 +142,7 @@ class Statement:
     def _control(self, words: Iterator[str]) -> None:
         self.control = _CONTROLS[self.verb]
         rest = list(words)
+        self.takes_write_lock = self.control == BEGIN and rest[:1] in (["IMMEDIATE"], ["EXCLUSIVE"])
         if self.control == ROLLBACK and "TO" in rest:
             self.control = ROLLBACK_TO
         if self.control in (SAVEPOINT, RELEASE, ROLLBACK_TO) and rest:
@@ -156,8 +153,8 @@ _recent_statement = lru_cache(maxsize=128)(Statement)
 
 
 def parsed(sql: str) -> Statement:
-    """The statement for this text, which may be shared. One with parameters is likely to come again, and is kept."""
-    if len(sql) < _MAX_CACHED_CHARACTERS and ("?" in sql or ":" in sql):
+    """The statement for this text, which may be shared. One that is likely to come again is kept."""
+    if len(sql) < _MAX_CACHED_CHARACTERS and ("?" in sql or ":" in sql or sql in _USUAL_CONTROLS):
         return _recent_statement(sql)
     return Statement(sql)
 

@@ -1,22 +1,23 @@
-"""The CPU time of one INSERT in the library, beside that of a bare client and of an earlier release.
+"""The CPU time of one INSERT in the library, beside that of a bare client and of the driver dqlite-dbapi.
 
-Run it by `./dev bench insert [COMMIT]`. Three processes take turns on three nodes; ratios are taken pair by pair.
+Run it by `./dev bench insert`. Three processes take turns on three nodes; ratios are taken pair by pair.
+That driver needs Python 3.13, so all three use the newest Python of this machine, in a temporary environment.
 """
 
 from __future__ import annotations
 
 import subprocess
-import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
 from tests.bench import bare, big
 
-RELEASE = "45629e6"
+PEER, PEER_VERSION = "dqlite-dbapi", "0.8.0"
 ROOT = Path(__file__).parents[2]
 TURNS = 41
-MANNERS = ("autocommit", "transaction", "session", "values in the text")
+MANNERS = ("autocommit", "commit", "transaction", "session", "values in the text")
 
 # It answers each line of its input with the microseconds for one INSERT in that manner.
 WORKER = """
@@ -28,15 +29,39 @@ connection.execute("CREATE TABLE IF NOT EXISTS t (n, name)")
 connection.execute("SELECT count(*) FROM t").fetchall()
 for turn, manner in enumerate(map(str.strip, sys.stdin)):
     run = connection.session.run if manner == "session" else connection.execute
-    connection.autocommit = manner != "transaction"
+    connection.autocommit = manner not in ("commit", "transaction")
     begun = time.process_time()
     for number in range(turn * 100, turn * 100 + 100):
         if manner == "values in the text":
             run(f"INSERT INTO t VALUES ({number}, 'Solaris')")
         else:
             run("INSERT INTO t VALUES (?, ?)", (number, "Solaris"))
+        if manner == "commit":
+            connection.commit()
     connection.commit()
     print((time.process_time() - begun) / 100 * 1e6, flush=True)
+"""
+
+# This driver begins no transaction by itself. So an INSERT with its commit() takes it one request, and us three.
+PEER_WORKER = """
+import sys, time
+from dqlitedbapi import connect
+
+connection = connect(sys.argv[1], database="demo")
+for turn, manner in enumerate(map(str.strip, sys.stdin)):
+    begun = time.process_time()
+    if manner == "transaction":
+        connection.execute("BEGIN")
+    for number in range(turn * 100, turn * 100 + 100):
+        if manner == "values in the text":
+            connection.execute(f"INSERT INTO t VALUES ({number}, 'Solaris')")
+        else:
+            connection.execute("INSERT INTO t VALUES (?, ?)", (number, "Solaris"))
+        if manner == "commit":
+            connection.commit()
+    connection.commit()
+    print((time.process_time() - begun) / 100 * 1e6, flush=True)
+connection.close()
 """
 
 BARE_WORKER = f"""{bare.CLIENT}
@@ -53,9 +78,17 @@ for turn, manner in enumerate(map(str.strip, sys.stdin)):
 """
 
 
-def start(tree: str | Path, address: str, worker: str = WORKER) -> subprocess.Popen[str]:
-    command = [sys.executable, "-c", worker, address, "demo"]  # Python imports from the current directory first
-    return subprocess.Popen(command, cwd=tree, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+def install_peer(folder: str) -> str:
+    """Make an environment with the peer. Returns its Python."""
+    newest = subprocess.check_output([ROOT / "dev", "pythons", "--list"], text=True).splitlines()[-1]
+    subprocess.run([newest, "-m", "venv", folder], check=True)
+    subprocess.run([f"{folder}/bin/pip", "install", "-qq", f"{PEER}=={PEER_VERSION}"], check=True)
+    return f"{folder}/bin/python"
+
+
+def start(python: str, address: str, worker: str) -> subprocess.Popen[str]:
+    command = [python, "-c", worker, address, "demo"]  # Python imports from the current directory first
+    return subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def measure(worker: subprocess.Popen[str], manner: str) -> float:
@@ -63,18 +96,16 @@ def measure(worker: subprocess.Popen[str], manner: str) -> float:
     return float(worker.stdout.readline())
 
 
-def main(release: str = RELEASE) -> None:
-    archive = subprocess.check_output(["git", "archive", release, "dqshell"], cwd=ROOT)
-    with Sandbox.private(3, latency_ms=200) as sandbox, tempfile.TemporaryDirectory() as tree:
-        subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
-        node = sandbox.addresses[0]
-        with start(ROOT, node) as today, start(tree, node) as earlier, start(ROOT, node, BARE_WORKER) as client:
+def main() -> None:
+    with Sandbox.private(3, latency_ms=200) as sandbox, tempfile.TemporaryDirectory() as folder:
+        run = partial(start, install_peer(folder), sandbox.addresses[0])
+        with run(WORKER) as library, run(PEER_WORKER) as peer, run(BARE_WORKER) as client:
             for manner in MANNERS:
-                turns = [[measure(worker, manner) for worker in (today, earlier, client)] for _ in range(TURNS)]
-                ours, released, least = zip(*turns, strict=True)
+                turns = [[measure(worker, manner) for worker in (library, peer, client)] for _ in range(TURNS)]
+                ours, theirs, least = zip(*turns, strict=True)
                 print(f"{manner}: {big.compared(ours, least, 'bare client', 'us')}")
-                print(f"{manner}, beside the release: {big.compared(ours, released, release, 'us')}", flush=True)
+                print(f"{manner}, beside the peer: {big.compared(ours, theirs, PEER, 'us')}", flush=True)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

@@ -34,8 +34,8 @@ GOALS = {
     "insert": [
         # A bare client. This is a ceiling for the guards and the tracking of outcomes.
         *[(f"{manner}:", "ratio", "<=", 6) for manner in _INSERTS],
-        # An upgrade must not slow a program down.
-        *[(f"{manner}, beside the release", "ratio", "<=", 1) for manner in _INSERTS],
+        # dqlite-dbapi. A program must not get slower by choosing our driver.
+        *[(f"{manner}, beside the peer", "ratio", "<=", 1) for manner in (*_INSERTS, "commit")],
     ],
     # A bare client that sends each INSERT alone. The limit fails if they no longer travel together.
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
+from functools import lru_cache
 from itertools import islice
 from operator import index
 from typing import Any
@@ -49,9 +50,12 @@ def sql_values(objects: Iterable[Any]) -> list[Value]:
 
 def plain_types() -> frozenset[type]:
     """The types whose objects are SQL values as they are."""
-    if "sqlite3" not in sys.modules:
-        return _PLAIN
-    return _PLAIN.difference(_adapters())
+    return _without_adapted(*getattr(sys.modules.get("sqlite3"), "adapters", ()))
+
+
+@lru_cache(maxsize=1)
+def _without_adapted(*registered: tuple[type, object]) -> frozenset[type]:
+    return _PLAIN.difference(kind for kind, _protocol in registered)
 
 
 def _adapters() -> Mapping[type, Any]:
