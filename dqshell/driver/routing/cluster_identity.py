@@ -56,6 +56,12 @@ def _descends_from(before: set[MemberKey], now: set[MemberKey]) -> bool:
     return has_only_shrunk or any(map(_is_generated, before & now))
 
 
+def share_generated_id(known: Iterable[Identified], listed: Iterable[Identified]) -> bool:
+    """Whether both have a member with the same random id, at whatever address. That is no coincidence."""
+    ids = {member.id for member in listed}
+    return any(id in ids for id, _ in filter(_is_generated, keys(known)))
+
+
 def means_another_node(members: Collection[Identified], address: str, listed: Collection[Identified]) -> bool:
     """Whether one of these members has this address, but the node there has another id, and lists no other one."""
     common_addresses = {member.address for member in members} & {member.address for member in listed}

@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING
 from ...errors import Refused
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
-from .cluster_identity import another_cluster, descends_from, keys, means_another_node, same_cluster
+from ..transport.dial import is_same_endpoint
+from .cluster_identity import another_cluster, descends_from, keys, means_another_node, same_cluster, share_generated_id
 
 if TYPE_CHECKING:
     from .witness import Witness
@@ -59,6 +60,11 @@ class KnownCluster:
         """Those of the members, and then the other servers."""
         return list(dict.fromkeys([*(member.address for member in self.members), *self.servers]))
 
+    @property
+    def listed_members(self) -> list[ServerInfo]:
+        """The servers that are `listed`. Their roles are not known."""
+        return [ServerInfo(id, address, VOTER) for id, address in self.listed.items() if address in self.servers]
+
     def copy(self, *, same_cluster_only: bool) -> KnownCluster:
         other = copy(self)
         other.same_cluster_only = same_cluster_only
@@ -92,7 +98,7 @@ class Census:
         self._cluster = cluster
         self._known = self._known_at_first = cluster.members
         self._trusted_servers = [] if self._known else cluster.servers
-        self._listed = [ServerInfo(id, at, VOTER) for id, at in cluster.listed.items() if at in self._trusted_servers]
+        self._listed = [] if self._known else cluster.listed_members
         self._lists: dict[str, list[ServerInfo]] = {}
         self._has_leader: dict[str, bool] = {}  # for each node whose last answer had a list
         self._witnessed = ""  # the address of a node that is the same process as one of our members
@@ -133,9 +139,16 @@ class Census:
             return False
         listed = self._lists[address]
         if any(member.address == address for member in self._listed):
-            return same_cluster(self._listed, listed)
+            return share_generated_id(self._listed, listed) or same_cluster(self._listed, map(self._as_in_yaml, listed))
         others = (members for server, members in self._lists.items() if server in self._trusted_servers)
         return not any(means_another_node(members, address, listed) for members in others)
+
+    def _as_in_yaml(self, member: ServerInfo) -> ServerInfo:
+        """The member with the host name that the cluster.yaml has for its address, if it has one."""
+        name = self._cluster.listed.get(member.id, member.address)
+        if name != member.address and is_same_endpoint(name, member.address):
+            return ServerInfo(member.id, name, member.role)
+        return member
 
     @property
     def in_other_clusters(self) -> list[str]:

@@ -31,7 +31,7 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
 from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
-from .cluster_identity import another_cluster, distinctive, keys
+from .cluster_identity import another_cluster, distinctive, keys, same_cluster
 from .known_cluster import KnownCluster
 from .leader import Search
 from .network import Limits, Listener, Network
@@ -322,7 +322,7 @@ class Link:
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, clock.monotonic()
         known = {address, *(member.address for member in members)} | self._asked
-        if not search.census.has_moved:
+        if same_cluster(cluster.listed_members, members):
             known.update(cluster.listed.values())  # a cluster.yaml means its members, and no others at their addresses
         self.strangers = []
         if self._has_several_servers:  # a single one has led to this cluster, whatever its address is

@@ -289,6 +289,52 @@ def test_a_cluster_yaml_with_other_ids_than_all_its_nodes_have_still_works(land)
     assert write(land, KnownCluster(listed.values(), listed=listed), same_cluster_only=True) == "b"
 
 
+def from_yaml(words, names=""):
+    """The cluster of a cluster.yaml with these members, which it may call by other `names`."""
+    listed = {one.id: one.address for one in members(words)}
+    listed.update(zip(list(listed), map(address, names), strict=False))
+    return KnownCluster(listed.values(), listed=listed)
+
+
+@pytest.mark.parametrize(("ours", "decoy"), [("A b c", "A"), ("1a 2b 3c", "1a 2d 3e")])
+def test_a_cluster_yaml_with_host_names_works_while_a_follower_is_down(land, monkeypatch, ours, decoy):
+    hosts = dict(zip("xyz", "abc", strict=True))
+    monkeypatch.setattr(
+        "socket.getaddrinfo", lambda host, port, **_: [(0, 0, 0, "", (hosts.get(host[0], host[0]), port))]
+    )
+    land.run(ours, "a", at="abxy")
+    assert write(land, from_yaml(ours, "xyz"), same_cluster_only=True) == "a"
+    land.kill("abxy")
+    land.run(decoy, "a", at="ax", is_decoy=True)
+    with pytest.raises(Refused, match="ANOTHER"):
+        write(land, from_yaml(ours, "xyz"))
+    assert land.decoy.requests == []
+
+
+@pytest.mark.parametrize("names", ["abc", "xyz"])
+def test_one_random_id_in_an_outdated_cluster_yaml_proves_the_cluster(land, names):
+    land.run("c d e", "d", at="cdez")
+    cluster = from_yaml("A b c", names)
+    assert write(land, cluster, same_cluster_only=True) == "d"
+    assert view_of(Target(cluster.servers, land.network, listed=cluster.listed)).leader.address == address("d")
+
+
+@pytest.mark.parametrize(("ours", "decoy"), [("A b c", "A d e"), ("1a 2b 3c", "3c 4d 5e")])
+def test_no_other_id_proves_it(land, ours, decoy):
+    land.run(decoy, "d", is_decoy=True)
+    with pytest.raises(Refused, match="ANOTHER"):
+        write(land, from_yaml(ours))
+    assert land.decoy.requests == []
+
+
+def test_a_member_of_a_cluster_yaml_that_was_recovered_alone_gets_no_write_beside_the_others(land):
+    land.run("A b c")
+    land.run("c", "c", is_decoy=True)
+    with pytest.raises((NoLeader, Refused)):
+        write(land, from_yaml("c A b"))
+    assert land.decoy.rows == []
+
+
 def test_a_decoy_is_not_asked_whether_a_database_exists(land):
     land.run("A b c", "a")
     land.run("B", "b", is_decoy=True)
