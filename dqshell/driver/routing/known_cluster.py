@@ -33,7 +33,7 @@ class KnownCluster:
     servers            the addresses that the user has named, without those that have left the cluster since
     members            as its leader listed them last; none before the first contact
     listed             the servers by their ids, as far as the user's cluster.yaml has them
-    same_cluster_only  never go on with a cluster that has taken its place (see Census.successor)
+    same_cluster_only  do not go on with a cluster that has taken its place (see Census.successor and may_move)
     has_lost_server    a named server has left
     witness            tells a first node that is left alone from a new cluster; see witness.py
 
@@ -172,8 +172,8 @@ class Census:
     def successor(self) -> str | None:
         """A node of the cluster that has taken the place of ours, if there is one. Ask once all nodes were heard.
 
-        That is a cluster which descends from ours, or one that was rebuilt at a named address. There is none while
-        one of our members answers that it does not have.
+        That is a cluster which descends from ours, or one that was rebuilt or has remained at a named address. There
+        is none while one of our members answers that it does not have.
         """
         trusted = [self._known, *self.own.values()]
         known = keys(member for members in trusted for member in members)
@@ -188,13 +188,27 @@ class Census:
             addresses = {member.address for member in listed}
             # A voter that is only silent may come back.
             all_are_replaced = not self.answering and voters <= addresses.union(self.in_other_clusters)
-            if all_are_replaced and address in self._cluster.servers:
+            if (all_are_replaced and address in self._cluster.servers) or self._has_remained(address):
                 return address
         return None
 
+    def _has_remained(self, stranger: str) -> bool:
+        """Whether it is a named server that lists only known members, and no other member answers.
+
+        Nothing tells a first node that is left alone from a new cluster, so the address that the user has named decides.
+        """
+        lists_only_ours = keys(self.strangers[stranger]) <= keys(self._known)
+        return lists_only_ours and stranger in self._cluster.servers and not self.answering
+
     @property
     def may_move(self) -> bool:
-        return not (self.has_moved or (self._cluster.same_cluster_only and self._known))
+        if self.has_moved:
+            return False
+        if not (self._cluster.same_cluster_only and self._known):
+            return True
+        # One of two members is still half of the same cluster.
+        successor = self.successor()
+        return len(self._known) == 2 and successor is not None and self._has_remained(successor)
 
     def move_to(self, address: str) -> None:
         """From now on, the cluster of this stranger is meant."""

@@ -238,10 +238,33 @@ def test_only_a_session_that_allows_it_goes_on_with_the_successor_of_its_cluster
     assert (told.notices[0], len(land.decoy.rows)) == (Facts(address(leader), "ANOTHER cluster"), 1)
 
 
-@pytest.mark.parametrize("decoy", ["A", "B"])
-def test_no_session_leaves_members_that_are_only_down(land, decoy):
+@pytest.mark.parametrize(("ours", "is_strict"), [("A b c", False), ("1a 2b 3c", False), ("A b", True)])
+def test_a_session_goes_on_with_its_first_node_alone_at_a_named_address(land, ours, is_strict):
+    told = Told()
+    land.run(ours, "a")
+    with session_on(land, "ab", listener=told, same_cluster_only=is_strict) as session:
+        session.run(INSERT)
+        land.kill("abc")
+        land.run(ours.split()[0], "a")
+        assert view_of(Target.of(session)).leader.address == address("a")
+        session.run(INSERT)
+    assert (told.notices[0], len(land.ours.rows)) == (Facts(address("a"), "the members were"), 2)
+
+
+def test_a_watch_of_a_cluster_yaml_goes_on_with_its_first_node_alone(land):
+    notices, cluster = [], from_yaml("A b c")
     land.run("A b c", "c")
-    with session_on(land, decoy.lower()) as session:
+    watcher = _Watcher(Target(cluster.servers, land.network, listed=cluster.listed), Listener(), notices.append)
+    watcher.glance(1.0)
+    land.kill("abc")
+    land.run("A", "a")
+    assert (watcher.glance(1.0).leader.address, notices) == (address("a"), [Facts("the members were")])
+
+
+@pytest.mark.parametrize(("decoy", "named", "is_strict"), [("A", "a", True), ("A", "b", False), ("B", "b", False)])
+def test_otherwise_no_session_leaves_members_that_are_only_down(land, decoy, named, is_strict):
+    land.run("A b c", "c")
+    with session_on(land, named, same_cluster_only=is_strict) as session:
         session.run(INSERT)
         land.kill("abc")
         land.run(decoy, decoy, is_decoy=True)
