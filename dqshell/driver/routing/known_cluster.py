@@ -195,7 +195,7 @@ class Census:
     def _has_remained(self, stranger: str) -> bool:
         """Whether it is a named server that lists only known members, and no other member answers.
 
-        Nothing tells a first node that is left alone from a new cluster, so the address that the user has named decides.
+        Nothing tells a first node that is left alone from a new cluster, so the user's choice of address decides.
         """
         lists_only_ours = keys(self.strangers[stranger]) <= keys(self._known)
         return lists_only_ours and stranger in self._cluster.servers and not self.answering

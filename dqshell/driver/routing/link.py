@@ -94,7 +94,7 @@ class Link:
         self._has_several_servers = len(known.servers) > 1
         self._witness: Witness | None = None  # the one that this link has made
         self._has_members_since = 0.0  # when they were listed, by the monotonic clock
-        self._asked: set[str] = set()  # strangers that belong to this cluster, or to none
+        self._asked: set[str] = set()  # named servers that need no further check
         self._database = database
         self.limits = limits
         self.network = network
@@ -321,9 +321,10 @@ class Link:
             self.listener.caveat(another_cluster(address, cluster.members, members))
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, clock.monotonic()
-        known = {address, *(member.address for member in members)} | self._asked
         if same_cluster(cluster.listed_members, members):
-            known.update(cluster.listed.values())  # a cluster.yaml means its members, and no others at their addresses
+            # A cluster.yaml that fits means its members, and no others at their addresses.
+            self._asked.update(cluster.listed.values())
+        known = {address, *(member.address for member in members)} | self._asked
         self.strangers = []
         if self._has_several_servers:  # a single one has led to this cluster, whatever its address is
             self.strangers = [server for server in cluster.servers if server not in known]
