@@ -17,7 +17,7 @@ from sqlalchemy.exc import ArgumentError
 from . import driver
 from .driver.pep249.executemany import after_changes, applied_rows
 from .driver.sessions.exactly_once.token import TABLE
-from .errors import Error
+from .errors import Error, Refused
 
 if TYPE_CHECKING:
     from sqlalchemy.engine.interfaces import IsolationLevel
@@ -127,7 +127,9 @@ class Dialect(SQLiteDialect):
         finally:
             dbapi_connection.rollback()
 
-    def is_disconnect(self, e: Any, connection: object, cursor: object) -> bool:
+    def is_disconnect(self, e: Any, connection: Any, cursor: object) -> bool:
+        if isinstance(e, Refused) and connection is not None and connection.session.was_cut_off:
+            return True  # its cluster is gone, and only a new connection goes to the one that has taken its place
         return isinstance(e, Error) and not e.survives
 
     def do_ping(self, dbapi_connection: Any) -> bool:

@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from sqlalchemy.dialects import sqlite
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
+from dqshell.driver import ServerInfo
 from dqshell.errors import Outcome, TransactionLost
 
 if TYPE_CHECKING:
@@ -183,3 +184,26 @@ def test_the_version_is_that_of_sqlite_on_the_server(engine: sa.Engine) -> None:
 def test_a_wrong_url_is_refused(url: str) -> None:
     with pytest.raises(sa.exc.SQLAlchemyError):
         sa.create_engine(url).connect()
+
+
+@pytest.mark.parametrize("pings", [False, True])
+def test_a_connection_that_refuses_the_present_cluster_leaves_the_pool(engine: sa.Engine, pings: bool) -> None:
+    pooled = sa.create_engine(engine.url, pool_pre_ping=pings)
+    with pooled.connect() as connection:
+        known = connection.connection.session.cluster
+        known.members = [ServerInfo(one.id ^ 2, one.address, one.role) for one in known.members]  # as after a rebuild
+        lose_the_leader(connection)
+    if not pings:
+        with pytest.raises(sa.exc.InterfaceError, match="ANOTHER cluster"), pooled.connect() as connection:
+            connection.scalar(sa.select(7))
+    with pooled.connect() as connection:
+        assert connection.scalar(sa.select(7)) == 7
+    pooled.dispose()
+
+
+def test_a_refused_statement_is_no_disconnect(engine: sa.Engine) -> None:
+    reading = sa.create_engine(engine.url, connect_args={"read_only": True})
+    with pytest.raises(sa.exc.InterfaceError) as caught, reading.connect() as connection:
+        connection.execute(sa.delete(Book))
+    reading.dispose()
+    assert not caught.value.connection_invalidated
