@@ -30,10 +30,14 @@ class MemberFiles:
         """Whether a file of the member is secret by its name."""
         return any(fnmatchcase(path, pattern) for pattern in self.secret)
 
+    def is_edited_by_users(self, path: str) -> bool:
+        """Whether a path is in a folder that is kept whole, such as that of MicroK8s' arguments."""
+        patterns = self.public + self.secret
+        return any(pattern.endswith(EVERYTHING_BELOW) and fnmatchcase(path, pattern) for pattern in patterns)
+
     def is_in_free_folder(self, path: str) -> bool:
         """Whether a path is in a subfolder of a folder that is kept whole. Users may put anything there."""
-        whole = [pattern for pattern in self.public + self.secret if pattern.endswith(EVERYTHING_BELOW)]
-        return any(fnmatchcase(path, f"{pattern}/*") for pattern in whole)
+        return self.is_edited_by_users(os.path.dirname(path))
 
     def required(self, is_clustered: bool) -> tuple[str, ...]:
         """The patterns of the files without which this kind of server does not come back."""

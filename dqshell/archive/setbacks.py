@@ -3,6 +3,7 @@
 the present file                                      the saved one
 is sound, or at least as good as the saved one        is replaced
 is empty, and neither vital nor of a known form       is replaced, like a list of tokens that are used up
+is a file of arguments that has only got shorter      is replaced, because a user may end it anywhere
 is empty, cut short, damaged, or something else       stays
 is a key or certificate that does not fit the other   stays
 is missing, and the application never removes it      stays
@@ -40,7 +41,8 @@ def setbacks(saved: SavedMember, present: SavedMember) -> dict[str, Flaw]:
         may_be_empty = not (has_known_form(path) or saved.is_vital(path))
         if contents[path] == earlier[path] or (may_be_empty and not contents[path].strip()):
             continue
-        if flaw := _worsening(path, contents[path], earlier[path]):
+        may_shrink = saved.application.files.is_edited_by_users(path)
+        if flaw := _worsening(path, contents[path], earlier[path], may_shrink):
             found[path] = flaw
     were_misfits = misfits(earlier)
     for key, flaw in misfits(contents).items():
@@ -56,13 +58,13 @@ def staying(saved: SavedMember, flawed: Collection[str]) -> list[str]:
     return [path for path in saved.files if path in flawed or partner_of(path) in flawed]
 
 
-def _worsening(path: str, content: bytes, earlier: bytes) -> Flaw | None:
+def _worsening(path: str, content: bytes, earlier: bytes, may_shrink: bool) -> Flaw | None:
     """The flaw that makes a file worse than its earlier version, if it has one."""
     flaw, earlier_flaw = flaw_of(path, content), flaw_of(path, earlier)
     earlier_grade = earlier_flaw.grade if earlier_flaw else Grade.SOUND
     if flaw and flaw.grade < earlier_grade:
         return flaw
-    if earlier_grade > Grade.DAMAGED and is_cut_from(path, content, earlier):
+    if not may_shrink and earlier_grade > Grade.DAMAGED and is_cut_from(path, content, earlier):
         return CUT_SHORT
     return None
 

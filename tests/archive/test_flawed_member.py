@@ -73,6 +73,8 @@ def test_no_file_is_replaced_by_a_bad_one(tmp_path: Path, name: str) -> None:
         for accident in [*ACCIDENTS, "missing"]:
             if accident == "other text" and file.startswith(("args/", "credentials/")):
                 continue  # any text may be right there
+            if accident == "cut" and file.startswith("args/"):
+                continue  # it looks like an edit
             if accident == "missing":
                 (root / file).unlink()
             else:
@@ -81,6 +83,15 @@ def test_no_file_is_replaced_by_a_bad_one(tmp_path: Path, name: str) -> None:
             assert (done.code, done.stderr, machine.kept) == (1, Facts(file), before), (file, accident)
         (root / file).write_bytes(content)
     assert machine.archive("-q", "--with-keys").code == 0
+
+
+@pytest.mark.parametrize("file", ["args/kubelet", "args/containerd-env", "args/extra/settings.yaml"])
+def test_a_file_of_arguments_may_get_shorter_and_lose_its_final_newline(tmp_path: Path, file: str) -> None:
+    machine, root = sound_member(tmp_path, "microk8s")
+    for content in "flags: --v=2 --debug\n", "flags: --v=2":
+        write(root, file, content)
+        done = machine.archive("-q", "--with-keys")
+        assert (done.code, done.stderr, machine.kept[file].decode()) == (0, "", content)
 
 
 @pytest.mark.parametrize("options", [[], ["--with-keys"]])
