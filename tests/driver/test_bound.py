@@ -17,7 +17,7 @@ from tests.driver.random_work import Maker, steps_of
 from tests.facts import Facts
 
 SEEDS = int(os.environ.get("DQSHELL_TEST_SEEDS", "12"))
-# So whatever is allowed ends within 100 million steps, which take about a second.
+# So whatever is allowed ends within 300 million steps, which take about three seconds.
 STEPS_PER_ROW, STEPS_FOR_SCHEMA = 100, 2000
 
 
@@ -65,7 +65,7 @@ def test_sqlite_never_takes_more_steps_than_the_bound_allows(seed):
 
 @pytest.fixture(scope="module")
 def shop():
-    """Its tables have 3, 2,000, 40,000 and 1,100,000 rows."""
+    """Its tables have 3, 2,000, 40,000 and 3,100,000 rows."""
 
     def numbers(count):
         return f"(WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < {count}) SELECT n FROM c)"
@@ -89,7 +89,7 @@ def shop():
             INSERT INTO orders SELECT n, 1 + n % 2000, n FROM {numbers(40_000)};
             INSERT INTO visits SELECT n, '[]' FROM {numbers(2000)};
             INSERT INTO visits SELECT 1, json_group_array(n) FROM {numbers(2000)};
-            INSERT INTO events SELECT n FROM {numbers(1_100_000)};
+            INSERT INTO events SELECT n FROM {numbers(3_100_000)};
             CREATE TRIGGER stamp AFTER UPDATE OF name ON shops BEGIN
                 UPDATE shops SET updated_at = datetime() WHERE id = new.id;
             END;
@@ -164,6 +164,16 @@ def test_ordinary_work_is_short(shop, sql):
 )
 def test_what_may_be_long_has_its_reason(shop, sql, reason):
     assert why_long(shop, sql) == Facts(reason)
+
+
+def test_a_lookup_by_an_index_among_more_than_a_million_rows_is_short():
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.executescript("""
+            CREATE TABLE orders AS
+                WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 1100000)
+                SELECT n / 3 AS customer FROM c;
+            CREATE INDEX by_customer ON orders (customer);""")
+        assert why_long(database, "SELECT * FROM orders WHERE customer = ?", 77) == ""
 
 
 def test_the_values_of_parameters_count(shop):

@@ -17,8 +17,8 @@ from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from .program import Unbounded
 
-MAX_ROWS = 1_000_000
-"""The rows that a node examines before the others miss it. No more of a table are counted."""
+MAX_ROWS = 3_000_000
+"""The rows that a node examines before the others miss it (see `./dev bench bound`). No more of a table are counted."""
 
 SLOW_PRAGMAS = frozenset("foreign_key_check incremental_vacuum integrity_check optimize quick_check".split())
 """Those that read all tables."""

@@ -40,6 +40,6 @@ class Verdicts:
                 return f"its work has no known limit, because {reason}"
             if not rows <= MAX_ROWS:
                 tables = self._work.tables
-                amount = millions(rows) if isfinite(rows) else "more than a million"
+                amount = millions(rows) if isfinite(rows) else f"more than {MAX_ROWS:,}"
                 return f"it may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
         return ""
