@@ -176,6 +176,8 @@ def _option_replaced(command: Command, words: list[str], wrong: str, has_room: b
     index = _last_index(words, wrong)
     before, behind = words[:index], words[index + 1 :]
     name, equals, value = wrong.lstrip("-").partition("=")
+    if name == "table" and command.name != "sql" and (equals or (behind and not behind[0].startswith("-"))):
+        return  # it names a table, not the format
     if name in MODE_NAMES:  # --json
         yield from ([*before, flag, name, *behind] for flag in _flags_named(command, ["format"]))
         return
@@ -252,6 +254,8 @@ def _argument_as_option(command: Command, words: list[str], last: Sequence[str])
             names = ["output"]
         else:
             names = ["table"]
+        if (command.name, *names[:1]) in (("export", "table"), ("archive", "directory")):
+            continue  # an argument has named that already
         index = _last_index(words, value)
         yield from ([*words[:index], flag, *words[index:]] for flag in _flags_named(command, names))
 
