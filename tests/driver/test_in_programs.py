@@ -73,6 +73,9 @@ USES = {
     "one row": lambda program: program.execute(NUMBERS).fetchone(),
     "a pragma": lambda program: program.execute("PRAGMA user_version = 1"),
     "a conflict": lambda program: program.execute(INSERT, [-1]),
+    "a conflict in a list": lambda program: program.executemany(INSERT, [*ROWS, (-1,)]),
+    "a conflict in few rows": lambda program: program.executemany(INSERT, [(1,), (-1,)]),
+    "a row that is too long": lambda program: program.executemany(INSERT, [*ROWS, (1, 2)]),
     "wrong SQL": lambda program: program.execute("SELECT nothing_here"),
 }
 

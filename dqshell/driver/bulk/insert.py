@@ -158,7 +158,7 @@ class Bulk:
             except BadRow as bad:
                 if not self._session.transaction.is_open:
                     raise bad.error.amended(Effect.TRANSACTION_ROLLED_BACK) from None
-                raise bad.error from None
+                raise bad.error.amended() from None  # a copy, or it would form a reference cycle with its context
             self._account_for(batch)
             return
         try:

@@ -82,6 +82,8 @@ class ManyRows:
             if is_part or not applied:
                 raise
             raise after_changes(error, applied) from None
+        finally:
+            self._failure = None  # its traceback has this object, and that cycle would keep a dropped session's locks
 
     def _load(self, rows: Iterable[Any]) -> None:
         """Apply the rows outside of a transaction, on whichever node leads."""

@@ -6,9 +6,9 @@ lead to the same process. So a session on the other member keeps such a connecti
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Sequence
 from contextlib import suppress
-from threading import Lock
 
 from ...errors import DatabaseError, Error
 from ...system.threads import start_question
@@ -24,7 +24,7 @@ class Witness:
 
     def __init__(self, address: str, members: Sequence[ServerInfo], network: Network) -> None:
         self.address = address
-        self._lock = Lock()
+        self._lock = threading.Lock()  # by this name, which gevent may have patched since the import
         self._connection: Connection | None = None
         self._is_closed = False
         with suppress(Error):  # no thread is left

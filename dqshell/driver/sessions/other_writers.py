@@ -110,11 +110,9 @@ class _Watches:
         with self._lock:
             is_new = place not in self._served
             self._served.setdefault(place, WeakSet()).add(writers)
-        if is_new:
+        if is_new:  # the thread starts without the lock, which gevent may not have patched
             try:
-                start_thread(
-                    self._keep_looking, (place, network)
-                )  # without the lock, which gevent may not have patched
+                start_thread(self._keep_looking, (place, network))
             except Error as error:
                 self._give_up(place, error)
 
