@@ -24,7 +24,7 @@ from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
 from ..output.question import confirm_plan
-from ..output.steps import with_commands_apart
+from ..output.wrapping import with_commands_apart
 from .context import Context
 from .examination import Examination, gather
 from .scope import Scope

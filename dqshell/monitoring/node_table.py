@@ -14,7 +14,6 @@ from ..driver import SPARE, role_name
 from ..driver.routing.next_steps import advice_without_leader
 from ..errors import NoLeader
 from ..output.console import Cell, Console
-from ..output.steps import with_commands_apart
 
 Row = dict[str, Cell]
 
@@ -29,14 +28,17 @@ def show_nodes(console: Console, target: Target) -> None:
     Raises NoLeader after that if there is no leader.
     """
     view = look_at_all(console, target, needs_members=False)
+    is_delimited = console.settings.mode in ("csv", "list", "tabs", "tsv")
     if console.is_for_a_person:
-        columns, rows = _table_for_a_person(view, console.environment.width)
+        rows = _rows_for_a_person(view, is_delimited)
+        choose = _delimited_columns if is_delimited else _fitting_columns
+        columns = choose(rows, console.environment.width)
     else:
         rows = [_row(node) for node in view.nodes]
         columns = list(rows[0])
     console.show(columns, [[row[column] for column in columns] for row in rows])
     if console.is_for_a_person:
-        for line in _below_the_table(view, with_releases="release" not in columns):
+        for line in _below_the_table(view, columns):
             console.paragraph(line)
 
     members = view.authority.members if view.authority else []
@@ -80,8 +82,7 @@ def _row(node: Node) -> Row:
     }
 
 
-def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row]]:
-    """The columns that fit into a terminal of this width, and the rows."""
+def _rows_for_a_person(view: View, is_delimited: bool) -> list[Row]:
     names = view.names()
     rows = []
     for node in view.nodes:
@@ -92,13 +93,30 @@ def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row
         row["state"] = _state(node, view)
         if node.is_drained:
             row["weight"] = None  # it holds the drain marker
+            if is_delimited and node.role is not None:
+                row["role"] = f"{node.role_name}, drained"
         rows.append(row)
+    return rows
 
+
+def _delimited_columns(rows: Sequence[Row], width: int) -> list[str]:
+    """These never change, because a program may read CSV through a terminal, as with `ssh -t`."""
+    name = ["name"] if any(row["name"] for row in rows) else []
+    columns = [*name, "id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error"]
+    if _table_width(columns, rows) > width:
+        columns = [columns[0], "address", "role", "leader", "latency_ms", "error"]
+    if any(row["release"] for row in rows) and _table_width([*columns, "release"], rows) <= width:
+        columns.append("release")
+    return columns
+
+
+def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
+    """The columns of a table that fits into a terminal of this width."""
     columns = [column for column in _COLUMNS if any(row[column] is not None for row in rows)]
     for dropped in _DISPENSABLE:
         if _table_width(columns, rows) > width:
             columns = [column for column in columns if column not in dropped]
-    return columns, rows
+    return columns
 
 
 def _state(node: Node, view: View) -> str:
@@ -131,9 +149,10 @@ def _absence(node: Node, view: View) -> str:
     return "SILENT" if absent.silent else "DOWN"
 
 
-def _below_the_table(view: View, with_releases: bool) -> Iterator[str]:
+def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
-    yield from (f"{node.address}: {node.error}" for node in view.nodes if node.error)
+    if "error" not in columns:
+        yield from (f"{node.address}: {node.error}" for node in view.nodes if node.error)
     answering = [node for node in view.nodes if node.is_online]
     for node in answering:
         if node.drain_marker is not None and node.drain_marker.has_details:
@@ -143,7 +162,7 @@ def _below_the_table(view: View, with_releases: bool) -> Iterator[str]:
     silence = briefly_about(view.absent(node for node in view.nodes if node.role is not None), view)
     if view.leader is not None and silence:  # without a leader, the error says it
         yield silence
-    if not with_releases:
+    if "release" in columns:
         return
     for release, addresses in view.releases.items():
         if len(view.releases) > 1:
@@ -163,7 +182,7 @@ def _no_leader(view: View, console: Console) -> NoLeader:
     if unreached := view.out_of_reach():
         return NoLeader(unreached.message, advice=unreached.advice)
     if console.is_for_a_person:
-        return NoLeader(why_no_leader(view), advice=with_commands_apart(advice_without_leader(view.outage())))
+        return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage()))
     lead = "To get a majority" if view.voters and not view.majority_answers else ""
     return NoLeader(why_no_leader(view), advice=advice_without_leader(view.outage(), lead))
 

@@ -28,8 +28,10 @@ _KNOWN_PROGRAM = rf"(?:^|(?<=`)|(?<=: ))(?:sudo|{'|'.join(PROGRAMS)})"
 _ANY_PROGRAM = r"(?:(?<=Run: )|(?<=, run: )|(?<=and run: )|(?<=[Rr]un `))[\w/]+"
 _SUDO_DQSHELL = r"\bsudo (?:-u \S+ |\S+=\S* )*\S*dqshell"
 _COMMAND = rf"(?:\bdqshell|(?P<other>{_SUDO_DQSHELL}|{_KNOWN_PROGRAM}|{_ANY_PROGRAM})) {_WORDS}"
-# A hint that ends with a command or a dot-command. A sentence would end with a full stop.
-_HINT_WITH_COMMAND = rf"(?m)^(hint: [^`\n]*?:) ((?:sudo|dqshell|{'|'.join(PROGRAMS)}|\.[a-z-]+)(?: .*[^.:\n])?)$"
+# A sentence that ends with a command in backticks, or with the place to run it.
+_QUOTED_COMMAND = r"(?<=\b[Rr]un) `(?P<command>[^`]+)`(?P<place> here| on its machine|)(?:\. |\.?$)"
+# The colon before a command or a dot-command at the end of a text. A sentence would end with a full stop.
+_FINAL_COMMAND = rf": (?=(?:(?:sudo|dqshell|{'|'.join(PROGRAMS)}) |\.[a-z])(?!.*\. [A-Z]).*[^.:]$)"
 # The continuation of these lines is indented: messages, items of a list, and what is indented itself.
 _LABEL = r"[a-z ]+: |\d+\. |\[|-| "
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL
@@ -38,10 +40,11 @@ _GLUE = "\0"  # stands for a blank at which no line may end; a text for a termin
 def between_words(text: str, width: int) -> str:
     """Break the long lines of a message between words. Columns, and commands to copy, stay as they are.
 
-    The command at the end of a hint gets a line of its own.
+    The commands of a hint get lines of their own.
     """
     lines: list[str] = []
-    for line in re.sub(_HINT_WITH_COMMAND, r"\1\n  \2", text).split("\n"):
+    text = re.sub(r"(?m)(?<=^hint: ).*", lambda hint: with_commands_apart(hint[0]), text)
+    for line in text.split("\n"):
         has_columns = "  " in line.strip()
         if len(line) < width or has_columns or line.startswith(_COMMANDS):
             lines.append(line)
@@ -54,6 +57,12 @@ def between_words(text: str, width: int) -> str:
         parts = wrap(glued, width - 1, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
         lines += [part.replace(_GLUE, " ") for part in parts]
     return "\n".join(lines)
+
+
+def with_commands_apart(advice: str) -> str:
+    """The advice for a terminal: a command that ends a sentence gets a line of its own."""
+    advice = re.sub(_FINAL_COMMAND, ":\n  ", advice, count=1)
+    return re.sub(_QUOTED_COMMAND, r" this\g<place>:\n  \g<command>\n", advice).rstrip()
 
 
 def _glued(command: re.Match[str]) -> str:

@@ -59,6 +59,11 @@ def test_health_at_the_prompt_is_short_and_its_hint_can_be_typed_there(fresh_clu
         terminal.expect("1 statement after it was not run")
 
 
+def test_csv_has_the_released_columns_even_on_a_terminal(cluster, tmp_path):
+    with Terminal("-s", cluster.addresses[0], "nodes", "-f", "csv", "-H", home=tmp_path, columns=80) as terminal:
+        terminal.expect("id,address,role,leader,latency_ms,error")
+
+
 def test_a_dot_command_is_suggested_only_if_it_means_the_same():
     words = ["--exec", "ssh {host} 'echo a\\b'", "n1.invalid:1"]
     line = catalog._as_dot_command(["rolling-restart", *words])

@@ -99,7 +99,7 @@ class Observer:
             deadlines.update(now)
             if all(deadline.has_passed for deadline in now.values()):
                 break
-            if not self.countdown.keep_waiting(f"{' and '.join(now)}: not following the leader"):
+            if not self.countdown.keep_waiting(f"waiting for {' and '.join(now)} to follow"):
                 break
             view = self.look()
             self._listener.waiting("")
@@ -112,7 +112,7 @@ class Observer:
             if view.leader_is_confirmed:
                 self._listener.waiting("")
                 return view
-            if not self.countdown.keep_waiting("no leader"):
+            if not self.countdown.keep_waiting("waiting for a leader"):
                 raise view.out_of_reach() or NoLeader(
                     f"no leader within {self.countdown.seconds:g} s that a majority of the voters confirms",
                     view.report(),

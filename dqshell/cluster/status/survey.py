@@ -32,7 +32,7 @@ def survey(target: Target, listener: Listener, patient: bool = False, awaited: C
         # Now give slow nodes their full time.
         view = look(target.addresses, target.network, listener=listener, cluster=target.cluster)
     while error := view.out_of_reach():  # only time tells that from a leader that has just failed
-        if not observer.countdown.keep_waiting(error.message):
+        if not observer.countdown.keep_waiting(f"waiting for a leader with a majority: {error.message}"):
             raise error
         view = observer.settled(observer.look())
     listener.waiting("")
@@ -88,7 +88,7 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
         problem = problem or "has no data"
         waited = observer.countdown.elapsed
         limit = target.patience if node.is_online else target.wait
-        if not observer.countdown.keep_waiting(f"{address}: {problem}") or waited >= limit:
+        if not observer.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
             raise TimedOut(
                 f"after {limit:g} s {address} is not back: {problem}",
                 advice="--wait allows more time, and --timeout more for each answer.",

@@ -83,6 +83,10 @@ def make(
     else:
         if os.path.isdir(path):
             path = _new_path_in(path, database)
+        elif path.endswith("/"):
+            raise Error(
+                f"there is no folder {path}", advice=f"To create it, run: {shell_command('mkdir', '-p', '--', path)}"
+            )
         copy = copy_to(path)
         call.show(_result(console, path, path, copy.manifest))
         if ending_of(path) in ("zst", "lz4", "7z", "tgz"):

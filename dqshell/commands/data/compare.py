@@ -15,7 +15,7 @@ from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
 from ...errors import ExitCode, InterfaceError
 from ...history.lines import lines_of
-from ...output.steps import with_commands_apart
+from ...output.wrapping import with_commands_apart
 from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
 from ...wording import counted

@@ -82,7 +82,7 @@ def export(
 
 def _result(done: str, to: str, count: int, next_steps: list[str], is_complete: bool) -> Result:
     result = Result.record(
-        *step_lines(done, next_steps), to=to, exported=count, complete=is_complete, next_steps=next_steps
+        *step_lines(done, next_steps, console), to=to, exported=count, complete=is_complete, next_steps=next_steps
     )
     return result.with_exit_code(ExitCode.OK if is_complete else ExitCode.FAILED)
 

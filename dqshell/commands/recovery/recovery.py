@@ -15,7 +15,8 @@ from ...driver.routing.absent import run_health_on
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
-from ...output.steps import step_lines, with_commands_apart
+from ...output.steps import step_lines
+from ...output.wrapping import with_commands_apart
 from ...recovery import recover_directory
 from ...recovery.data_owner import application_of
 from ...recovery.data_places import DataPlace, find_data
