@@ -272,14 +272,21 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
         ("UPDATE t SET a = 1;", "SELECT total_changes();", "total_changes()"),
         (".save q SELECT 1\n.run q\n.save q SELECT 1; SELECT 2", "", "was run, and then changed"),
         (".once b.sql\nSELECT ';';\n.read b.sql\n.once b.sql\nSELECT 'SELECT 1;';", "", "b.sql was run"),
-        (".read '|touch ran'", "", "generated SQL"),
     ],
 )
 def test_what_cannot_be_skipped_or_repeated_prevents_resuming(job, before, after, reason):
     Path("uses.sql").write_text("SELECT ?1;\n")
     error = job.stop(f".once saved\nSELECT 1;\n{before}\n{LOST}{after}\n")
-    Path("ran").unlink(missing_ok=True)
     job.check_refusal(error, error["statement"] - 1, reason)
+
+
+@pytest.mark.parametrize(("generated", "rest"), [("", LOST), (LOST, "")], ids=["behind", "inside"])
+def test_for_generated_sql_a_number_is_obeyed_but_not_offered(job, generated, rest):
+    Path("dump").write_text(f"INSERT INTO t VALUES (1);\n{generated}")
+    error = job.stop(f".read '|awk 1 dump'\n{rest}")
+    assert (error["resume_from"], error["advice"]) == (None, Facts("generated SQL"))
+    done = job.run("-q", "--resume-from", "3")
+    assert (done.code, done.stderr, job.sim.rows) == (0, Facts("warning", "line 1", "same SQL"), [1, "lost"])
 
 
 def test_a_later_input_of_the_command_line_counts_as_the_rest(job):

@@ -299,7 +299,7 @@ def _redirects(use: Use) -> Treatment:
 
 
 def _read(use: Use) -> Treatment:
-    ledger, name = use.ledger, use.command.name
+    name = use.command.name
     _, (path,) = use.given()
     if name != "read":
         path = path_of(path)
@@ -309,7 +309,6 @@ def _read(use: Use) -> Treatment:
     files = shell_lines.files_printed(path[1:]) if path.startswith("|") else [path]
     if files is None:
         use.runs_shell_command = True
-        ledger.obstruct(f"the command at {ledger.where()} has generated SQL, and may generate other SQL now")
         return Treatment.REFUSE
     return _enters(use, [file for file in files if file == path or os.path.isfile(file)])
 

@@ -3,6 +3,9 @@
 Each item of a script is described to a ledger, whether it is run or skipped. When the script stops, `obstacle` says
 whether it could be resumed. A run with --resume-from does nothing until it has reached its first item and found no
 obstacle. Only then does it repeat the settings of the items that it has skipped.
+
+Only the user can know whether `.read '|COMMAND'` gets the same SQL again. No number is offered behind it, but one that
+is given is obeyed.
 """
 
 from __future__ import annotations
@@ -55,6 +58,7 @@ class Resuming:
         self._gone_past: dict[int, str] = {}  # those that become wrong as soon as the input changes anything more
         self._has_failed = False
         self._entered_at = 0  # the last item that is listed as running others
+        self._generators: dict[int, str] = {}  # the items that have run the SQL of an unknown command, and their places
 
     @property
     def is_in_file(self) -> bool:
@@ -109,6 +113,11 @@ class Resuming:
         if ledger.obstacle:
             return self._refuse(ledger.obstacle)
         if use is not None and use.nested is not None:  # the first item to be run may be in there
+            if use.runs_shell_command:
+                shell.console.warning(
+                    f"the command at {ledger.where()} is run again, to count its statements. Unless it prints the same "
+                    "SQL as before, the wrong statements are skipped"
+                )
             return use.command.run(shell, use.words)
         if use is not None and use.command.name in _ERROR_SWITCHES and place.number in repeats:
             return self._repeat(repeats.pop(place.number))  # a nested script that cannot be read is an error at once
@@ -137,6 +146,8 @@ class Resuming:
         ledger = self._ledger
         if use.nested is not None:
             self._entered_at = ledger.number
+            if use.runs_shell_command:
+                self._generators[ledger.number] = ledger.where()
         for path in use.files:
             self._fingerprints.setdefault(os.path.abspath(path), _fingerprint(path))
         if use.data_file:
@@ -232,6 +243,9 @@ class Resuming:
             return self._withhold(first, reason)
         if first > ledger.number and not is_done and ledger.output is not None and ledger.rows_at == ledger.number:
             return f"the result of this statement would be missing in {ledger.output.path}"
+        for number, where in self._generators.items():
+            if number < first:
+                return f"the command at {where} has generated SQL, and may generate other SQL now"
         return self._missing_state(first)
 
     def _obstacle_in_files(self, first: int) -> str:
