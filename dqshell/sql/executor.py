@@ -13,7 +13,7 @@ from ..output.recent import MAX_KEPT_STATEMENTS, Recent, RecentStatement
 from ..output.report import Place
 from ..render.renderer import Page, Renderer
 from ..sqltext.parameters import parameter_names
-from ..sqltext.statement import Statement
+from ..sqltext.statement import Statement, parsed
 from ..system import clock
 from ..system.environment import OutputFailed
 from ..system.interrupts import note
@@ -340,7 +340,7 @@ def _parse(sql: str) -> Statement:
     """Parse a statement, and refuse one that cannot be sent. Raises Error."""
     if sql.startswith("."):
         raise InterfaceError("a dot-command must be on its own line")
-    return Statement(sql)
+    return parsed(sql)
 
 
 def check_reads(session: Session, console: Console) -> None:

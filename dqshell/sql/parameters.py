@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 from math import isinf
 
 from ..driver import Session, Value
@@ -108,7 +109,10 @@ class Parameters:
 
     def _key_of(self, name: str) -> str:
         """The name under which the value of a parameter is stored, with or without its sign; "" if it has none."""
-        return next((key for key in (name, name[1:]) if key in self._values), "")
+        for key in name, name[1:]:
+            if key in self._values:
+                return key
+        return ""
 
     def check(self, texts: Iterable[str]) -> None:
         """Check the statements of a command line before the first one is run. Raises NoValue.
@@ -185,6 +189,7 @@ def argument(text: str) -> Value:
     return value
 
 
+@lru_cache(maxsize=1)  # a script asks twice: to describe the command, and to run it
 def literal(text: str) -> tuple[bool, Value]:
     """Return whether a text is an SQL literal, and its value.
 

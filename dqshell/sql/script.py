@@ -109,7 +109,8 @@ class Script:
         self._is_within_line = not text.endswith("\n")
         begin = 0
         for place, end in _commands(text, first_line):
-            yield from self._split(text[begin:place])
+            if begin < place:
+                yield from self._split(text[begin:place])
             begin = place
             if self.is_open:  # the line is part of a statement or comment
                 continue
@@ -122,6 +123,9 @@ class Script:
             if command[0] != "#":  # a comment, as in sqlite3
                 yield DotCommand(command, line)
             begin = end
+            if text.startswith("\n", end):  # the splitter is fastest for text that begins with a statement
+                begin += 1
+                self._splitter.line += 1
         yield from self._split(text[begin:])
 
     def _split(self, text: str) -> Iterator[SplitStatement]:

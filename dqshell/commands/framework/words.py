@@ -7,7 +7,7 @@ import re
 from ...errors import InterfaceError
 
 # Compiled when the first line is split.
-_WORD = r"""\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)"|([^\s'"]\S*))"""
+_WORD = r"""(?s)\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)"|([^\s'"]\S*))"""
 _ESCAPE = r"\\([0-7]{1,3}|.)"
 _ESCAPED = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
@@ -17,18 +17,22 @@ def split_words(line: str, command: str) -> list[str]:
 
     Quotes matter only at the start of a word, and backslashes everywhere except in single quotes.
     """
+    if not ("'" in line or '"' in line or "\\" in line):
+        return line.split()
     words = []
+    pattern = re.compile(_WORD)
     position = 0
     while line[position:].strip():
-        word = re.match(_WORD, line[position:], re.DOTALL)
+        word = pattern.match(line, position)
         if word is None:
             raise InterfaceError(f".{command}: a quote is not closed")
         single_quoted, double_quoted, plain = word.groups()
         if single_quoted is not None:
             words.append(single_quoted)
         else:
-            words.append(re.sub(_ESCAPE, _unescaped, double_quoted or plain or "", flags=re.DOTALL))
-        position += word.end()
+            text = double_quoted or plain or ""
+            words.append(re.sub(_ESCAPE, _unescaped, text, flags=re.DOTALL) if "\\" in text else text)
+        position = word.end()
     return words
 
 

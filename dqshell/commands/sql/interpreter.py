@@ -237,8 +237,10 @@ class Interpreter:
         while index < len(items):
             if self._held_interrupt is not None and not self._quits(items[index]):
                 return self._report_failure(*self._held_interrupt)
-            batch = None if self.position.number < self.position.first else self._executor.batch(items, index)
-            behind = items[index + 1 : index + 1 + _LOOKAHEAD_ITEMS]
+            is_command = isinstance(items[index], DotCommand)
+            runs_alone = is_command or self.position.number < self.position.first
+            batch = None if runs_alone else self._executor.batch(items, index)
+            behind = items[index + 1 : index + 1 + (1 if is_command else _LOOKAHEAD_ITEMS)]
             if not self._run_item(items[index], batch, file, behind):
                 if not self.reads_script:  # in a script, nobody expects them to run
                     self.left_out += items[index + 1 :]
@@ -385,10 +387,15 @@ class Interpreter:
         return error
 
     def _run_command(self, text: str) -> bool:
-        from .resumable import find_command, prepare_transaction
+        if use := self.resuming.use:
+            command, words = use.command, use.words
+        else:
+            from .resumable import find_command
 
-        command, words = find_command(self, text)
+            command, words = find_command(self, text)
         if self._one_transaction is not None:
+            from .resumable import prepare_transaction
+
             prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
             self.console.line(text)

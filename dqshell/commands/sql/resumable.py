@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import Error
 from ...output.output_file import kind_of
+from ...sql.parameters import literal
 from ...sql.resuming import shell_lines
 from ...sql.resuming.ledger import Ledger, Output
 from ...sql.resuming.upcoming import Nested
@@ -49,7 +50,7 @@ class Use:
     nested              the items that it runs, if there are some
     files               the files from which these items come
     data_file           the file that it imports, if there is one
-    pipe                the shell command to which it sends one result by itself, if there is one
+    pipe                the shell command to which it sends one result by itself, unless a second run does no harm
     runs_shell_command  it runs one of which nothing is known
     """
 
@@ -107,6 +108,13 @@ def prepare_transaction(
             transaction.begin()
         if works_in_transaction or treatment is Treatment.REFUSE:
             transaction.run_only_once()
+
+
+def describe_line(shell: Shell, ledger: Ledger, text: str, script: str) -> Use:
+    """Tell the ledger what the command in this line of a script does. Raises InterfaceError if there is none."""
+    use = Use(shell, ledger, *find_command(shell, text), script)
+    describe(use)
+    return use
 
 
 def describe(use: Use) -> Treatment:
@@ -186,7 +194,7 @@ def _copy(use: Use) -> Treatment:
 
 def _exports(use: Use, path: str) -> None:
     if path.startswith("|"):
-        use.pipe = path[1:]
+        use.pipe = "" if shell_lines.replaces_file(path[1:]) else path[1:]
     elif path:
         use.ledger.writes(path)
 
@@ -256,11 +264,15 @@ def _switches(use: Use) -> Treatment:
 def _parameter(use: Use) -> Treatment:
     ledger = use.ledger
     match use.words:
+        case ["set", name, expression] if literal(expression)[0]:
+            ledger.forgets_parameter(name)
+            ledger.repeat(use.run)
         case ["set", name, expression]:
-            ledger.sets_parameter(name, expression, is_constant(expression), use.run)
-            return Treatment.REPEAT if is_constant(expression) else Treatment.RECOMPUTE
+            is_fixed = is_constant(expression)
+            ledger.sets_parameter(name, expression, is_fixed, use.run)
+            return Treatment.REPEAT if is_fixed else Treatment.RECOMPUTE
         case ["unset", name]:
-            ledger.computed.unset(name)
+            ledger.forgets_parameter(name)
             ledger.repeat(use.run)
         case ["clear", *_]:
             ledger.computed.clear()

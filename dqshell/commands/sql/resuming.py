@@ -11,8 +11,9 @@ is given is obeyed.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import cache
 from typing import TYPE_CHECKING
 
 from ...errors import Error, Refused
@@ -21,7 +22,7 @@ from ...sql.failures import BY_HAND
 from ...sql.resuming.ledger import Ledger, Output, Repeat
 from ...sql.resuming.upcoming import Nested, Source
 from ...sql.script import DotCommand, Item
-from ...sqltext.statement import Statement
+from ...sqltext.statement import Statement, parsed
 from ...sqltext.tokens import tokens
 
 if TYPE_CHECKING:
@@ -40,10 +41,12 @@ class Resuming:
     """Follows the items that `shell` runs. It does nothing unless it `is_on`.
 
     later  the inputs of the command line that have not begun
+    use    the command of the current item, if that was described; it need not be parsed again
     """
 
     def __init__(self, shell: Shell, is_on: bool, skips_transactions: bool) -> None:
         self.later: Sequence[Nested] = ()
+        self.use: Use | None = None
         self._shell = shell
         self._is_on = is_on
         self._is_translating = False
@@ -92,6 +95,7 @@ class Resuming:
 
     def begin(self, item: Item, place: Place) -> bool:
         """Take note of an item, before it is run or skipped. Returns whether the input goes on."""
+        self.use = None
         if not self._is_on or self._is_translating:
             return True
         shell, ledger = self._shell, self._ledger
@@ -102,10 +106,11 @@ class Resuming:
             return False
         if shell.position.began == place.number and place.number >= self._first:
             ledger.needs.forget_uses()
-            self._point = _Point(ledger, shell.position.outputs)
+            if ledger.output is not None or not self._point.is_blank:
+                self._point = _Point(ledger, shell.position.outputs)
         ledger.begin(place)
         repeats = ledger.repeats
-        use = _describe(shell, ledger, item, self._sources[-1].name)
+        self.use = use = _describe(shell, ledger, item, self._sources[-1].name)
         if use is not None:
             self._note_command(use)
         if place.number >= self._first:
@@ -141,8 +146,6 @@ class Resuming:
                 self._withhold(first, reason)
 
     def _note_command(self, use: Use) -> None:
-        from ...sql.resuming.shell_lines import replaces_file
-
         ledger = self._ledger
         if use.nested is not None:
             self._entered_at = ledger.number
@@ -152,7 +155,7 @@ class Resuming:
             self._fingerprints.setdefault(os.path.abspath(path), _fingerprint(path))
         if use.data_file:
             self._point.imported.setdefault(use.data_file, _fingerprint(use.data_file))
-        if use.pipe and not replaces_file(use.pipe):
+        if use.pipe:
             self._point.sent_twice = f"|{use.pipe}"
         if use.runs_shell_command:
             self._point.shell_command = self._point.shell_command or ledger.where()
@@ -294,6 +297,11 @@ class _Point:
         self._is_continued = bool(outputs) and ledger.output is not None and ledger.output.has_results
         self._written = self._outputs[0].written if self._outputs else 0
 
+    @property
+    def is_blank(self) -> bool:
+        """Whether no file or shell command is involved, so that it can stand for a later item, too."""
+        return not (self._outputs or self.shell_command or self.imported or self.sent_twice)
+
     def written_twice(self) -> str:
         """A file or command that would get results a second time; or ""."""
         from ...sql.resuming.shell_lines import replaces_file
@@ -313,7 +321,7 @@ def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> Use | No
     text = item.text
     try:
         if not isinstance(item, DotCommand):
-            statement = Statement(text)
+            statement = parsed(text)
             if statement.verb != "USE":
                 if ledger.is_skipping and _may_begin_rebuild(statement):
                     ledger.repeat(lambda: shell.session.foreign_keys.skipped(statement))
@@ -324,13 +332,17 @@ def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> Use | No
             text = from_mysql(shell, text)
             if not text:
                 return None
-        from .resumable import Use, describe, find_command
-
-        use = Use(shell, ledger, *find_command(shell, text), script)
+        return _command_describer()(shell, ledger, text, script)
     except Error:  # the item meets the same mistake, and so does nothing
         return None
-    describe(use)
-    return use
+
+
+@cache
+def _command_describer() -> Callable[[Shell, Ledger, str, str], Use]:
+    """Plain SQL needs none of the dot-commands' modules, and an import statement for each item would be slow."""
+    from .resumable import describe_line
+
+    return describe_line
 
 
 def _may_begin_rebuild(statement: Statement) -> bool:

@@ -74,6 +74,7 @@ class Ledger:
 
     These are numbers of items, or 0:
 
+    number      the current one
     began       the one that has begun the open transaction
     set_at      the last one that has set something, and changed nothing
     changed_at  the last one that may have changed a database
@@ -83,6 +84,7 @@ class Ledger:
 
     def __init__(self, first: int = 1, skips_transactions: bool = False) -> None:
         self.place = Place(None, 0, 0)
+        self.number = 0
         self.repeats: dict[int, Repeat] = {}
         self.needs = Needs()
         self.output: Output | None = None
@@ -117,10 +119,6 @@ class Ledger:
         return other
 
     @property
-    def number(self) -> int:
-        return self.place.number
-
-    @property
     def is_skipping(self) -> bool:
         """Whether another run has carried out the current item."""
         return self.number < self._first
@@ -131,7 +129,7 @@ class Ledger:
 
     def begin(self, place: Place) -> None:
         """The next item begins."""
-        self.place = place
+        self.place, self.number = place, place.number
 
     def end(self, place: Place | None) -> None:
         """The item at this place has ended. One that runs a script ends after all the items in that."""
@@ -287,6 +285,11 @@ class Ledger:
         state = State(self.number, f"the value that {name} got at {self.where()}, which may be another one now")
         if self.computed.set(name, expression, state, is_constant, uses_state):
             self.repeat(set_again)
+
+    def forgets_parameter(self, name: str) -> None:
+        """The item unsets a parameter, or gives it a literal value. Neither needs to be followed."""
+        if self._computed is not None:
+            self._computed.unset(name)
 
     def lists_parameters(self) -> None:
         self.shows()
