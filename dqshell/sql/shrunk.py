@@ -20,9 +20,10 @@ def warn_of_copies(statement: Statement, session: Session, console: Console) -> 
         return
     for shape in map(Shape.from_row, ask_aside(session, SHAPE)):
         if shape.auto_vacuum or (statement.verb == "VACUUM" and shape.danger):
-            when = "With auto_vacuum" if shape.auto_vacuum else "Until 1,000 pages have been written"
+            effect = "ends auto_vacuum and the danger" if shape.auto_vacuum else "ends the danger"
             message = (
-                f"dqlite 1.18.3 and later crash when they copy a database that has shrunk. {when}, a node may die if "
-                f"another program dumps {session.database!r}; dqshell's backup is safe. {shape.cure(session.database)}"
+                f"a node may now crash if another program dumps {session.database!r}; dqshell's backup is safe. "
+                f"This shell command {effect} on each node that has received it:\n"
+                f"  {shape.curing_command(session.database)}"
             )
             console.tell("warning", message, shown=True)

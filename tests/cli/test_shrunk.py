@@ -284,6 +284,7 @@ def test_copies_of_followers_need_no_write(nodes, database, tmp_path) -> None:
 def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, database) -> None:
     done = shrink(nodes, database)
     assert done.stderr == Facts("warning", "another program")
+    assert len(done.stderr[done.stderr.index("warning") :].split()) <= 60
     follow(nodes, done.stderr)
     for address in nodes.addresses:
         with nodes.network.connect(address) as connection:
@@ -385,7 +386,8 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
 ) -> None:
     """Its line is slow, so it keeps its leader while it works through small commits. A DUMP would crash it."""
     cluster, address = fresh_cluster(2, 200), f"127.0.0.1:{free_port}"
-    advice = shrink(cluster, database).stderr
+    shrink(cluster, database)
+    advice = run(cluster, "dump", database, str(tmp_path / "dump")).stderr
     [check] = re.findall(r"`dqshell (.*?)`", advice)
     with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
         with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:

@@ -113,14 +113,17 @@ class Shape(NamedTuple):
             return ""
         return "a VACUUM may have made it smaller"
 
+    def curing_command(self, database: str) -> str:
+        """The shell command that makes DUMP safe."""
+        script = f"{_FIXED_SIZE}; {GROW}" if self.auto_vacuum else GROW
+        return shell_command("dqshell", "sql", "--yes", "--", database, script)
+
     def cure(self, database: str) -> str:
         """The advice that makes DUMP safe."""
         effect = "makes copies safe until the next VACUUM"
-        script = GROW
         if self.auto_vacuum:
             effect = f"ends auto_vacuum, and {effect}"
-            script = f"{_FIXED_SIZE}; {script}"
-        command = shell_command("dqshell", "sql", "--yes", "--", database, script)
+        command = self.curing_command(database)
         return (
             f"The shell command below {effect}, on each node that has received it. A follower that lags can still "
             f"crash. {how_to_rule_out_lag()}. The command leaves 4 MB of free pages:\n  {command}"
