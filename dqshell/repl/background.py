@@ -133,7 +133,7 @@ class SessionKeeper:
             while not self._lock.acquire(timeout=0.05):  # an interrupt cannot end this wait, so it is short
                 raise_if_interrupted()
                 if moment.has_passed:
-                    waiting("connecting")
+                    waiting("waiting for a connection to the leader")
         finally:
             waiting("")
         try:

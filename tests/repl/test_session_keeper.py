@@ -43,7 +43,7 @@ def test_an_interrupt_ends_the_wait_for_the_session() -> None:
 
     with listening(), keeper.using(), pytest.raises(Cancelled), keeper.using(waiting):
         pytest.fail("the session has two users")
-    assert told == ["connecting", ""]
+    assert told == ["waiting for a connection to the leader", ""]
 
 
 def test_an_interrupt_is_noticed_before_the_wait_is_announced() -> None:
@@ -51,4 +51,4 @@ def test_an_interrupt_is_noticed_before_the_wait_is_announced() -> None:
     told = []
     with keeper.using(), pytest.raises(Cancelled), Interrupt(2), keeper.using(told.append):
         pytest.fail("the session has two users")
-    assert "connecting" not in told
+    assert not any(told)

@@ -41,8 +41,8 @@ _NOTICE_AFTER_SECONDS = 0.5
 _MARKING_STEP_SECONDS = 1.0
 _SMALL_RESULT_WAIT_SECONDS = 2.0  # seconds to wait for a query whose result is small: only its end matters
 _STALLED_AFTER_SECONDS = 2.0  # seconds without rows after which they no longer count as flowing
+_RESTART_ADVICE_AFTER_SECONDS = 10.0  # most queries end by themselves before that
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
-_KILL = "restart that node with kill -9"
 _HARM = "The query stays open: it may keep the database locked, or crash the node later"
 
 
@@ -208,6 +208,7 @@ class _Rest:
         with self._reading:
             way_out = harmless_end()  # an earlier query may rule the transfer out
             _tell(self._listener.danger, self._about_the_background(way_out))
+            has_advised_restart = False
             while not self._is_recalled.is_set():
                 if self._discard_some():
                     self._close()
@@ -217,10 +218,11 @@ class _Rest:
                     return
                 if way_out and not self.harmless_end:
                     way_out = ""
-                    _tell(
-                        self._listener.danger,
-                        f"the query sends no rows now, so a transfer would block {node}. To end it, {_KILL}",
-                    )
+                    _tell(self._listener.danger, f"the query sends no rows now, so a transfer would block {node}")
+                if not (way_out or has_advised_restart) and self._spent >= _RESTART_ADVICE_AFTER_SECONDS:
+                    has_advised_restart = True
+                    advice = "If you cannot wait, restart that node with kill -9"
+                    _tell(self._listener.danger, f"the query on {node} is still running. {advice}")
                 size = readable_size(self._connection.discarded)
                 _tell(self._listener.discarding, f"discarding a result of {node}: {size}, {self._spent:.0f} s")
 
@@ -236,7 +238,7 @@ class _Rest:
             what = f"the statement was not sent. {node} has not finished a query with which dqshell checks it"
         else:
             what = f"dqlite cannot cancel a query. {node} runs it in the background"
-        return f"{what}, and {danger}. Wait for its end, or {way_out or _KILL}"
+        return f"{what}, and {danger}. Wait for its end" + (f", or {way_out}" if way_out else "")
 
     def recall(self) -> None:
         """Take the work back from the thread, and `finish` it."""
@@ -312,6 +314,8 @@ class _Rest:
             restart = f"restart {node}"
         else:
             restart = how_to_restart(node, self._cleanup.members)
+        if self._is_small and self._failure is None:  # it was given only a moment, and will probably end by itself
+            return restart
         return f"{restart}. If it does not stop, use kill -9; no committed data is lost"
 
 

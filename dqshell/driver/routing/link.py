@@ -359,7 +359,8 @@ class Link:
     def _search_goes_on(self, seconds: float, verdicts: Sequence[object]) -> None:
         if seconds >= 0.5:
             said = "; ".join(map(str, verdicts)) or "no answer yet"
-            self.listener.waiting(f"no leader for {seconds:.1f} s of at most {self.limits.wait:g} s: {said}")
+            spent = f"{seconds:.0f} s of at most {self.limits.wait:g} s"
+            self.listener.waiting(f"no leader yet; waiting for one ({spent}): {said}")
 
     # The database.
 

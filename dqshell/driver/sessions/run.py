@@ -186,7 +186,7 @@ class Run:
         self._sender.phase = Phase.UNSENT
         listener = self._state.link.listener
         if isinstance(error, Busy):
-            listener.waiting(f"{error.message}: waiting for the other writer")
+            listener.waiting("waiting for another writer to unlock the database")
         listener.detail(f"{error.node}: {error.message}; trying again")
         self._state.drop_if_closed(error)
 

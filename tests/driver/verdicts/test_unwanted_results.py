@@ -283,7 +283,7 @@ def test_at_the_prompt_the_rest_is_read_in_the_background_without_a_limit(sim, s
     assert (sim.clock.elapsed < 1, is_discarding()) == (True, True)
     threads.run_for(1)
     assert (sim.was_cut, is_discarding(), sim.told.warnings) == (False, False, [])
-    assert (sim.told.notices[2:], sim.told.waits[-2:]) == ([Facts(N1, "has ended")], [Facts("discarding", N1), ""])
+    assert (sim.told.notices[3:], sim.told.waits[-2:]) == ([Facts(N1, "has ended")], [Facts("discarding", N1), ""])
 
 
 @pytest.mark.parametrize(
@@ -300,7 +300,15 @@ def test_the_prompt_names_the_danger_and_the_cure(sim, threads, kind, voters, pa
     interrupt(sim, sim.session(begin), MANY_ROWS, 1, END, pages=pages)
     threads.run_for(1)
     [notice] = sim.told.notices
-    assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), needs_restart, not needs_restart)
+    assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), False, not needs_restart)
+
+
+@pytest.mark.parametrize(("seconds", "times"), [(2, 0), (20, 1)])
+def test_the_prompt_advises_a_restart_only_for_a_query_that_goes_on(sim, session, threads, seconds, times):
+    sim.told.works_on = True
+    interrupt(sim, session, MANY_ROWS, seconds, pages=0)
+    threads.run_for(1)
+    assert sum("kill -9" in notice for notice in sim.told.notices) == times
 
 
 @pytest.mark.parametrize("checker", ["nobody", "listener", "connection"])
@@ -339,7 +347,7 @@ def test_the_advice_to_transfer_is_taken_back_when_the_rows_stop(sim, session, t
     sim.told.works_on = True
     interrupt(sim, session, MANY_ROWS, 5, END, pages=1)
     threads.run_for(1)
-    assert sim.told.notices == [Facts("transfer"), Facts("no rows", "would block", "restart")]
+    assert sim.told.notices == [Facts("transfer"), Facts("no rows", "would block")]
 
 
 @pytest.mark.parametrize(("seconds", "is_cut"), [(29, False), (FOR_EVER, True)])

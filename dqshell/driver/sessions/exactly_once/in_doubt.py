@@ -102,7 +102,7 @@ class Doubts:
                 if deadline.left <= pause:
                     raise
                 if isinstance(error, Busy):
-                    self._listener.waiting("a transaction is still open, perhaps the one in doubt: waiting for its end")
+                    self._listener.waiting("waiting for the end of a transaction that may be ours")
                 clock.sleep(pause)
                 pause = min(pause * 2, 0.1)
                 connection = connect()
