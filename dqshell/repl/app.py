@@ -12,7 +12,7 @@ from ..commands.framework.call import Quit
 from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
-from ..errors import Cancelled, InterfaceError
+from ..errors import Cancelled, ExitCode, InterfaceError
 from ..system.deadline import Deadline
 from ..system.interrupts import note
 from ..system.keyboard import MAX_LINE_BYTES
@@ -28,6 +28,7 @@ from .input import (
     is_complete,
     is_quit,
     items_of,
+    leaves,
 )
 from .paste import drop_rest
 from .runner import Runner
@@ -64,6 +65,7 @@ class Prompt:
         self._runner = Runner(background)
         self._unfinished = ""  # the statement in which a command was typed
         self._has_come_back = False  # whether the last input was an attempt to leave, which Ctrl-C has ended
+        self._has_script_failed = False  # whether a script that was fed to the prompt has stopped before its end
         self._is_private = False  # whether that input stays out of the history, as after a leading space
         self._private_sql: str | None = None  # the last statement that such input has run
         console.on_edited = self._add_edited_to_history
@@ -103,6 +105,7 @@ class Prompt:
 
     def _run_until_left(self) -> None:
         self._greet()
+        self._console.is_fed = self._console.environment.keyboard.has_input
         try:
             for notice in self._console.preferences.notices:
                 self._console.notice(notice)
@@ -124,6 +127,8 @@ class Prompt:
                 goes_on = False
             if not goes_on:
                 goes_on = not self._may_leave()
+        if self._has_script_failed and not self._interpreter.left_with:
+            self._interpreter.left_with = ExitCode.FAILED
 
     def _greet(self) -> None:
         session, console = self._interpreter.session, self._console
@@ -167,6 +172,7 @@ class Prompt:
         if self._end_transaction() and self._wait_for_query():
             return True
         self._interpreter.left_with = None  # the exit code given to .exit
+        self._console.is_fed = self._has_script_failed = False
         self._runner.must_stop = True
         return False
 
@@ -196,6 +202,8 @@ class Prompt:
         can_ask = environment.interactive and not environment.is_ending
         if not (interpreter.session.transaction.is_open and can_ask):
             return True
+        if self._has_script_failed and self._console.is_fed:  # nobody would answer, and the write lock would stay
+            return True
         question = "A transaction is open. Commit it, roll it back, or stay? [c/r/S] "
         try:
             answer = self._console.ask(question, _COMMIT + _ROLL_BACK + _STAY)
@@ -218,6 +226,7 @@ class Prompt:
     def _run_next(self) -> bool:
         """Read and run the next input. Returns False if it ends the session. Raises Quit."""
         statement, self._unfinished = self._unfinished, ""
+        was_waiting = self._console.environment.keyboard.has_input
         try:
             text = self._editor.read(statement)
         except EOFError:
@@ -225,6 +234,8 @@ class Prompt:
         except KeyboardInterrupt as interrupt:  # the user discards the line, or stops a paste between two statements
             self._runner.must_stop = isinstance(interrupt, Cancelled)
             return True
+        if not (was_waiting or leaves(text)):  # the end of a script may come late, as script(1) sends it
+            self._console.is_fed = False
         self._is_private = text.startswith(" ")
         if self._console.environment.keyboard.has_cut_line:
             self._refuse_cut_line()
@@ -259,11 +270,18 @@ class Prompt:
         items, self._interpreter.left_out = self._interpreter.left_out, []
         rest = drop_rest(keyboard)
         size = len(items) + rest.size
+        if size and rest.leaves:
+            self._console.is_fed = True
+        if self._console.is_fed and (size or self._interpreter.session.transaction.is_open):
+            self._has_script_failed = True
+        if self._interpreter.failures.interrupted:  # somebody is there to press Ctrl-C
+            self._console.is_fed = False
         if not size:
             return
         text = f"{as_text(items)}\n{rest.text}".strip("\n")
         message = f"{counted(size, 'statement')} after it {plural(size, 'was', 'were')} not run"
-        if way_back := self._editor.keep(text, self._is_private or rest.is_private):
+        way_back = self._editor.keep(text, self._is_private or rest.is_private)
+        if way_back and not rest.leaves:
             message += f". {way_back}"
         self._console.caveat(message)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -20,6 +20,7 @@ from ..output.report import Place
 from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
 from ..wording import counted
 from .pager import Pager
+from .paste import has_end
 
 if TYPE_CHECKING:
     from ..cluster.status.node import View
@@ -46,11 +47,15 @@ class PromptConsole(Console):
     waits    what the background waits for, or ""
     news     messages to show above the input line
     changed  a descriptor that `refresh` makes readable, as in eventfd(2)
+
+    `is_fed` tells that the input seems to be a script, as from `ssh -tt`: all of it so far was sent before the prompt
+    asked for it, or its `.quit` waits behind statements that were dropped.
     """
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.view: View | None = None
+        self.is_fed = False
         self.waits = ""
         self.news: list[str] = []
         self.changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
@@ -127,6 +132,19 @@ class PromptConsole(Console):
     def _ways_to_decline(self) -> tuple[str, ...]:
         """Here, a blank line that is waiting belongs to a paste."""
         return NO
+
+    def ask(self, question: str, answers: Collection[str]) -> str | None:
+        """A script that was sent to its end answers nothing more, so its transaction must not wait for that."""
+        keyboard = self.environment.keyboard
+        if self.is_fed and self._session is not None and self._session.transaction.is_open:
+            keyboard.collect(patiently=True)
+            if has_end(bytes(keyboard.waiting)):
+                answer = keyboard.take_answer(answers)
+                if answer not in answers:
+                    answer = None
+                self.say(question + (answer or ""))
+                return answer
+        return super().ask(question, answers)
 
     def error(self, error: Error, place: Place | None = None) -> None:
         """Report an error. If a result is in the pager, mark it there as incomplete, too."""
@@ -233,7 +251,7 @@ def _for_this_release(error: Interrupted, session: Session) -> Error:
         state = ", and answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         advice = (
             f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat it. Wait for its "
-            f"end, or restart that node with kill -9. {advice}"
+            f"end. If it never ends, restart that node. {advice}"
         ).rstrip()
     short = Interrupted(error.reason, node=error.node, statement=error.statement, advice=advice)
     return short.amended(*error.effects, context=error.context, partial=error.partial)

@@ -23,6 +23,7 @@ from .keywords import VERBS
 IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
+_QUIT_COMMAND = re.compile(r"(?:\.q|\.quit?|\.exit?|\\quit)(?:\s+\d+)?\s*")
 _HELP = frozenset(("help", "?"))
 _ENDING = re.compile(r"\\(?P<command>g|G|gx|watch(?:[ \t]+[\d.]+)?)[;\s]*")
 _VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))
@@ -118,6 +119,11 @@ def misplaced(line: str) -> str:
 def is_quit(text: str) -> bool:
     """Whether this word ends other shells."""
     return _bare(text) in _LEAVE
+
+
+def leaves(text: str) -> bool:
+    """Whether this is such a word, or one of our own commands that end the prompt."""
+    return is_quit(text) or _QUIT_COMMAND.fullmatch(_bare(text)) is not None
 
 
 def is_yes(text: str) -> bool:

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ..system.keyboard import CTRL_C, CTRL_D, Keyboard
-from .input import EnterRule, is_complete, is_quit, is_yes, items_of
+from ..system.keyboard import CTRL_C, END_OF_INPUT, Keyboard
+from .input import EnterRule, is_complete, is_yes, items_of, leaves
 
 _KEYS = re.compile(r"\x1b(?:\[[\d;]*[A-Za-z~]|O.)?|[\x00-\x08\x0b-\x1f\x7f]")  # they edit, and are no text
-_QUIT = re.compile(r"\s*\.(?:q|quit|exit)\b[ \d;]*")
+_END_OF_INPUT = re.compile(rb"(?:\A|[\r\n])\x04|\x04\Z")  # elsewhere, Ctrl-D deletes a character
 
 
 class Rest(NamedTuple):
@@ -19,6 +19,7 @@ class Rest(NamedTuple):
     text: str
     size: int
     is_private: bool  # whether a part of it would have stayed out of the history
+    leaves: bool  # whether the wish to leave stands behind it
 
 
 def drop_rest(keyboard: Keyboard) -> Rest:
@@ -26,35 +27,40 @@ def drop_rest(keyboard: Keyboard) -> Rest:
 
     - what was typed after a Ctrl-C;
     - an unfinished statement on an unfinished line. Somebody may be typing it, and its end must not run by itself;
-    - the wish to leave at the very end, for which a program may be waiting.
+    - the wish to leave, for which a program may be waiting.
     """
     keyboard.is_in_paste = False
     interrupt = keyboard.waiting.rfind(CTRL_C)
     data = keyboard.take(interrupt + 1 if interrupt >= 0 else len(keyboard.waiting))
-    text = _KEYS.sub("", re.sub(r"\r\n?", "\n", data.decode("utf-8", "surrogateescape")))
-    inputs = list(_inputs(text))
+    inputs = list(_inputs(data))
+    is_leaving = interrupt < 0 and has_end(data)
     if interrupt < 0:
-        keyboard.add(_take_what_stays(inputs, data))
+        keyboard.add(_take_what_stays(inputs, data).encode("utf-8", "surrogateescape"))
     size = sum(map(_size, inputs))
     is_private = any(each.startswith(" ") for each in inputs)
-    return Rest("\n".join(inputs).strip("\n"), size, is_private)
+    return Rest("\n".join(inputs).strip("\n"), size, is_private, is_leaving)
 
 
-def _take_what_stays(inputs: list[str], data: bytes) -> bytes:
-    if data.endswith(CTRL_D):
-        return CTRL_D
-    if not inputs:
-        return b""
-    last = inputs[-1]
-    if not data.endswith((b"\r", b"\n")):
-        return b"" if is_complete(last) else inputs.pop().encode("utf-8", "surrogateescape")
-    if is_quit(last) or _QUIT.fullmatch(last):
-        return f"{inputs.pop()}\n".encode("utf-8", "surrogateescape")
-    return b""
+def has_end(data: bytes) -> bool:
+    """Whether this input leaves the prompt, with a command or with Ctrl-D."""
+    return bool(_END_OF_INPUT.search(data)) or any(map(leaves, _inputs(data)))
 
 
-def _inputs(text: str) -> Iterator[str]:
-    """The inputs that the prompt would have made of this text, without blank ones and answers."""
+def _take_what_stays(inputs: list[str], data: bytes) -> str:
+    for place, text in enumerate(inputs):
+        if leaves(text):
+            del inputs[place:]
+            return f"{text}\n"
+    if _END_OF_INPUT.search(data):
+        return END_OF_INPUT
+    if inputs and not data.endswith((b"\r", b"\n")) and not is_complete(inputs[-1]):
+        return inputs.pop()
+    return ""
+
+
+def _inputs(data: bytes) -> Iterator[str]:
+    """The inputs that the prompt would have made of these keys, without blank ones and answers."""
+    text = _KEYS.sub("", re.sub(r"\r\n?", "\n", data.decode("utf-8", "surrogateescape")))
     lines: list[str] = []
     rule = EnterRule(bool)
     for line in text.split("\n"):

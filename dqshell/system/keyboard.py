@@ -56,6 +56,11 @@ class Keyboard:
         """Whether more than blanks was collected, and not only behind a Ctrl-C or Ctrl-D."""
         return _TEXT.match(self.waiting) is not None
 
+    @property
+    def has_input(self) -> bool:
+        """Whether text was collected, or input waits in the terminal."""
+        return self.has_text or self._is_ready(0.0)
+
     def take(self, size: int) -> bytes:
         """Remove the first bytes of what waits."""
         taken = bytes(self.waiting[:size])
@@ -100,7 +105,7 @@ class Keyboard:
         line = self.take(end.end())[:size]
         if ending == CTRL_D and not line:
             raise EOFError
-        self.is_in_paste = self.has_text or self._is_ready(0.0)
+        self.is_in_paste = self.has_input
         return line
 
     # Questions.
@@ -139,7 +144,7 @@ class Keyboard:
         if not (is_end or answer in answers):
             return None
         del self.waiting[begin : line.end()]
-        self.is_in_paste = self.has_text or self._is_ready(0.0)
+        self.is_in_paste = self.has_input
         return answer
 
     def take_beginning(self, answers: Collection[str]) -> str:

@@ -113,10 +113,60 @@ def test_the_rest_is_counted_and_can_be_recalled(way_out, prompt, rows):
 def test_a_program_can_still_leave_behind_a_failure(end, prompt, rows):
     with prompt.busy():
         prompt.type(f"SELECT x;\nINSERT INTO t VALUES (3);\n  SELECT 'secret';\n{end}")
-    assert (prompt.wait_for_end(), rows()) == (0, [1, 2])
+    assert (prompt.wait_for_end(), rows()) == (1, [1, 2])
     assert prompt.text == Facts("2 statements after it were not run")
     history = prompt.home / "dqshell/history"
     assert not history.exists() or "secret" not in history.read_text()
+
+
+FAILING = "BEGIN;\nINSERT INTO t VALUES (3);\nSELECT x;\nCOMMIT;\n"
+
+
+@pytest.fixture
+def starting(kind: str, rows: object, cluster: Sandbox, database: str, tmp_path: Path) -> Iterator[Terminal]:
+    """It has shown no prompt yet, as when `ssh -tt` sends a script."""
+    with Terminal("-s", cluster.addresses[0], database, home=tmp_path, TERM=kind) as terminal:
+        yield terminal
+
+
+@pytest.mark.parametrize("end", ["-- done\n.exit 0\n-- bye\n", "\\q\nexit\n", ".quit\nc\n", f"{CTRL_D}\n"])
+def test_leaving_behind_dropped_statements_rolls_back(end, prompt, rows):
+    prompt.type(FAILING + end)
+    assert (prompt.wait_for_end(), rows(), prompt.text) == (1, [1, 2], Facts("1 statement after it", "rolled back"))
+
+
+@both_terminals
+@pytest.mark.parametrize(
+    ("script", "code", "left"),
+    [
+        ("SELECT x;\nINSERT INTO t VALUES (3);\n.exit 0\n", 1, [1, 2]),
+        ("SELECT x;\nINSERT INTO t VALUES (3);\n.exit 9\n", 9, [1, 2]),
+        ("BEGIN;\nINSERT INTO t VALUES (3);\nCOMMIT x;\n.quit\n", 1, [1, 2]),
+        ("BEGIN;\nINSERT INTO t VALUES (3);\nDROP TABLE t;\nCOMMIT;\n.quit\n", 1, [1, 2]),
+        ("BEGIN;\nDELETE FROM t;\ny\nCOMMIT;\n.quit\n", 0, []),
+        (f".bail off\n{FAILING}.quit\n", 0, [1, 2, 3]),
+    ],
+)
+def test_a_script_that_is_fed_ends_with_a_true_exit_code(script, code, left, starting, rows):
+    starting.type(script)
+    assert (starting.wait_for_end(), rows()) == (code, left)
+
+
+@both_terminals
+def test_the_end_of_such_a_script_may_come_late(starting, rows):
+    starting.type(FAILING)
+    starting.expect("1 statement after it")
+    starting.type(CTRL_D)
+    assert (starting.wait_for_end(), rows()) == (1, [1, 2])
+
+
+def test_a_person_who_leaves_after_a_failed_paste_is_still_asked(prompt, rows):
+    prompt.type(FAILING)
+    prompt.expect("1 statement after it")
+    prompt.type(".quit\n")
+    prompt.expect("[c/r/S]")
+    prompt.type("c\n")
+    assert (prompt.wait_for_end(), rows()) == (0, [1, 2, 3])
 
 
 def test_a_line_that_is_being_typed_is_not_cut_in_two(prompt, rows):
