@@ -109,12 +109,14 @@ class Resuming:
             if ledger.output is not None or not self._point.is_blank:
                 self._point = _Point(ledger, shell.position.outputs)
         ledger.begin(place)
-        repeats = ledger.repeats
         self.use = use = _describe(shell, ledger, item, self._sources[-1].name)
         if use is not None:
             self._note_command(use)
-        if place.number >= self._first:
-            return True
+        return place.number >= self._first or self._skip(use, place)
+
+    def _skip(self, use: Use | None, place: Place) -> bool:
+        """Pass over an item that another run has carried out. Returns whether the input goes on."""
+        shell, ledger, repeats = self._shell, self._ledger, self._ledger.repeats
         if ledger.obstacle:
             return self._refuse(ledger.obstacle)
         if use is not None and use.nested is not None:  # the first item to be run may be in there
