@@ -387,7 +387,7 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
     """Its line is slow, so it keeps its leader while it works through small commits. A DUMP would crash it."""
     cluster, address = fresh_cluster(2, 200), f"127.0.0.1:{free_port}"
     shrink(cluster, database)
-    advice = run(cluster, "dump", database, str(tmp_path / "dump")).stderr
+    advice = run(cluster, "backup", "--node", follower(cluster), database, f"{tmp_path}/copy.db").stderr
     [check] = re.findall(r"`dqshell (.*?)`", advice)
     with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
         with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
