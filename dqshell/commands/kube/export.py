@@ -80,7 +80,7 @@ def export(
     return result
 
 
-def _result(done: str, to: str, count: int, next_steps: list[str], is_complete: bool) -> Result:
+def _result(console: Console, done: str, to: str, count: int, next_steps: list[str], is_complete: bool) -> Result:
     result = Result.record(
         *step_lines(done, next_steps, console), to=to, exported=count, complete=is_complete, next_steps=next_steps
     )
@@ -120,7 +120,7 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
         wait = shell_command("kubectl", "wait", "--for=condition=Established", "-f", definitions)
         steps[:0] = [shell_command(*apply, definitions), wait]
     done = f"{path} has {counted(exported.written, 'object')}"
-    return _result(done, path, exported.written, steps, not (exported.problems or source.is_damaged))
+    return _result(console, done, path, exported.written, steps, not (exported.problems or source.is_damaged))
 
 
 def _tell_how_to_read(console: Console, path: str) -> None:
@@ -160,4 +160,4 @@ def _to_etcd(console: Console, source: Source, etcd: Etcd) -> Result:
         bump = f"--bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"
-    return _result(done, etcd.url, copied.keys, steps, not source.is_damaged)
+    return _result(console, done, etcd.url, copied.keys, steps, not source.is_damaged)
