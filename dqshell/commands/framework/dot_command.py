@@ -6,6 +6,7 @@ import difflib
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cached_property
 from inspect import getdoc
 from typing import Any, Protocol
 
@@ -109,7 +110,7 @@ class DotCommandSpec:
         first = self.text.partition("\n\n")[0].replace("\n", " ").rstrip(".")
         return first[0].lower() + first[1:]
 
-    @property
+    @cached_property
     def most(self) -> int:
         """The largest number of arguments."""
         return 100 if self.arguments.endswith(("...", "...]")) else len(self.arguments.split())
@@ -123,7 +124,7 @@ class DotCommandSpec:
             words.insert(0, f"[{long(self.options[0])}]")
         return " ".join([f".{self.name}", *words])
 
-    @property
+    @cached_property
     def kinds(self) -> list[str]:
         """The kind of each argument: "FILE", "on|off", ... The last one also applies to repetitions."""
         return [word.strip("[].") for word in self.arguments.split()]
@@ -143,12 +144,13 @@ class DotCommandSpec:
         if self.options:
             before = "FILE..." in self.arguments
             options, words = given_options(words, self.options, f".{self.name}", before, notice)
+        for option in self.options:
+            name = str(option.name)
+            if isinstance(option.type, PathKind) and (value := options.get(name)):
+                options[name] = tuple(map(_with_home, value)) if isinstance(value, tuple) else _with_home(value)
         required = [word for word in self.arguments.split() if not word.startswith("[")]
         if not len(required) <= len(words) <= self.most:
             raise self.misused()
-        for name in options.keys() & {str(option.name) for option in self.options if isinstance(option.type, PathKind)}:
-            value = options[name]
-            options[name] = tuple(map(_with_home, value)) if isinstance(value, tuple) else _with_home(value)
         if words and self.kinds[0].startswith("FILE"):  # no command has its file in another place
             words = [_with_home(words[0]), *words[1:]]
         return options, words
