@@ -18,8 +18,8 @@ _COMMANDS = (
     "  dqshell ",
     "  lxc ",
     "  incus ",
-    "  microk8s kubectl ",
-    "  k8s kubectl ",
+    "  microk8s ",
+    "  k8s ",
 )
 # A command within a sentence, up to its end. Quoted words may contain anything.
 _WORDS = r"(?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
@@ -31,7 +31,7 @@ _COMMAND = rf"(?:\bdqshell|(?P<other>{_SUDO_DQSHELL}|{_KNOWN_PROGRAM}|{_ANY_PROG
 # A sentence that ends with a command in backticks, or with the place to run it.
 _QUOTED_COMMAND = r"(?<=\b[Rr]un) `(?P<command>[^`]+)`(?P<place> here| on its machine|)(?:\. |\.?$)"
 # The colon before a command or a dot-command at the end of a text. A sentence would end with a full stop.
-_FINAL_COMMAND = rf": (?=(?:(?:sudo|dqshell|{'|'.join(PROGRAMS)}) |\.[a-z])(?!.*\. [A-Z]).*[^.:]$)"
+_FINAL_COMMAND = rf": (?=(?:{'|'.join(re.escape(start.lstrip()) for start in _COMMANDS)})(?!.*\. [A-Z]).*[^.:]$)"
 # The continuation of these lines is indented: messages, items of a list, and what is indented itself.
 _LABEL = r"[a-z ]+: |\d+\. |\[|-| "
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL

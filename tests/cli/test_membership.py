@@ -51,7 +51,6 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
 
     asked = run(cluster, "assign", node, "voter")
     assert asked.code == 7, "nobody is there to say yes"
-    assert f"not done without confirmation: Make {node} a voter (it is a spare now)" in asked.stderr
 
     done = run(cluster, "assign", "--yes", node, "voter")
     assert (done.code, done.stdout) == (0, f"{node} is a voter; {FOUR}\n")

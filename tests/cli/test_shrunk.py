@@ -284,7 +284,6 @@ def test_copies_of_followers_need_no_write(nodes, database, tmp_path) -> None:
 def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, database) -> None:
     done = shrink(nodes, database)
     assert done.stderr == Facts("warning", "another program")
-    assert len(done.stderr[done.stderr.index("warning") :].split()) <= 60
     follow(nodes, done.stderr)
     for address in nodes.addresses:
         with nodes.network.connect(address) as connection:

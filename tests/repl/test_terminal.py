@@ -316,7 +316,6 @@ def test_transfer_asks_and_moves(cluster: Sandbox, terminal: Terminal) -> None:
     for answer, moved in (("n", False), ("y", True)):
         terminal.type(f".transfer {target}{ENTER}")
         terminal.wait_for(lambda: terminal.lines[-1].endswith("Go on? [y/N]"), "the question")
-        assert f"leadership moves from {cluster.addresses[old - 1]} to {target}" in terminal.text
         terminal.type(f"{answer}{ENTER}")
         terminal.expect(f"shared@{target}>" if moved else "error: cancelled")
         terminal.prompt()

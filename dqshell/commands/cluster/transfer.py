@@ -67,7 +67,9 @@ def transfer(
     # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
     is_bound = voter is not None or console.will_ask
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
-    summary = [f"The {plan}.", moving.consequences([plan.leader.address], target.network)] if console.will_ask else []
+    summary = []
+    if console.will_ask:
+        summary = [operator.with_names(f"The {plan}."), moving.consequences([plan.leader.address], target.network)]
     approval = operator.approve(Plan(before, [step] if is_bound else []), text, summary)
     plan = _from_present_leader(plan, operator, is_named=voter is not None, is_bound=is_bound)
     if plan.is_done:

@@ -5,6 +5,7 @@ If the cluster's application would revert a change, or be broken by it, the chan
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
@@ -157,7 +158,14 @@ class Operator(Administrator):
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))
-        return [line for line in (" ".join(sentences), about_tolerance(plan)) if line]
+        return [self.with_names(line) for line in (" ".join(sentences), about_tolerance(plan)) if line]
+
+    def with_names(self, text: str) -> str:
+        """The text with the application's name for each node, where it first has that node's address."""
+        for address, name in self.view.names().items():
+            if found := re.search(rf"(?<!\S){re.escape(address)}(?!\d)", text):
+                text = f"{text[: found.start()]}{name} ({address}){text[found.end() :]}"
+        return text
 
     def approve(self, plan: Plan, question: str | None, summary: Sequence[str], scope: Scope | None = None) -> Approval:
         """Show the summary, ask the question if there is one, and look again. Raises Refused, NoLeader."""
@@ -298,7 +306,7 @@ def _state(members: Members) -> Row:
 
 
 def _taken_back(application: Application, why: str, advice: str) -> Refused:
-    return Refused(f"not done: {application.title} {why}", advice=f"{advice}\n  --force does it anyway.")
+    return Refused(f"not done: {application.title} {why}", advice=f"{advice}\n--force does it anyway.")
 
 
 def policy_of(chosen: ChosenSettings, databases: Databases) -> Policy:
