@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import resource
 import shutil
 import subprocess
 from pathlib import Path
@@ -236,3 +237,18 @@ def test_dot_commands_that_make_no_sense_are_refused_before_anything_is_asked(li
     done = within("-s", NOBODY, database, line)
     assert (done.code, done.stdout) == (1, "")
     assert "cannot connect" not in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.18.3")
+def test_a_stopped_voter_stays_if_the_others_cannot_commit(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0  # it is known
+    resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, -1))  # as if its disk were full
+    assert run(cluster, "shop", "INSERT INTO t VALUES (1)").code == 0
+    cluster.kill(3)
+    words = "-s", cluster.addresses[0], "remove", "--yes", "--wait", "2", "--timeout", "2", cluster.addresses[2]
+    refused = within(*words)
+    assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
+    cluster.start(3)
+    assert run(cluster, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0

@@ -152,6 +152,11 @@ def test_a_directory_is_read_without_a_cluster(run, fresh_cluster):
     assert "books|table" in run("size --directory kept", DQSHELL_SERVERS="").stdout
 
 
+def test_a_file_that_could_be_the_name_of_a_database_gets_a_warning(run, database):
+    assert run("-q backup orders").first.startswith(f"warning: 'orders' is taken as the file for '{database}'")
+    assert run("-q backup orders.db").stderr == ""
+
+
 def test_each_backup_into_a_folder_gets_its_own_name(run, database):
     Path("copies").mkdir()
     paths = [json.loads(run("backup copies -f json").stdout)[0]["file"] for _ in range(3)]

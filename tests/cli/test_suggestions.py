@@ -15,7 +15,7 @@ import pytest
 
 from dqshell.commands.framework import other_tools, suggestions
 from dqshell.commands.framework.unknown_words import FOREIGN_COMMANDS, unknown_at_prompt
-from dqshell.driver import VOTER, Connection
+from dqshell.driver import STANDBY, VOTER, Connection
 from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, surroundings, within
 from tests.driver.nodes import leader_of
@@ -243,6 +243,8 @@ def test_spares_are_promoted_and_removed(fresh_cluster, database):
         user.names["NODE"] = spare
         user.obeys(promote, "--yes")
         assert roles(cluster)[spare] == VOTER
+        user.obeys("demote NODE", "--yes")
+        assert roles(cluster)[spare] == STANDBY
         user.obeys(f"{remove} NODE", "--yes")
         assert spare not in roles(cluster)
 

@@ -28,6 +28,7 @@ def test_a_brief_look_lists_a_late_voter_but_tells_no_state(cluster):
     is_over.set()
     assert {member.address for member in found.members()} == set(cluster.addresses)
     assert {name for name in dir(found) if name[0] != "_"} == {
+        "has_members",
         "leader",
         "leader_is_confirmed",
         "leads",

@@ -75,7 +75,8 @@ def test_the_job_runs_only_on_a_leader_with_a_majority(fresh_cluster, tmp_path):
     assert done.stdout + done.stderr == ""
     cluster.kill(2)
     cluster.kill(3)  # for some seconds, node 1 still claims to lead
-    assert reader.run(job.replace("self", leader), code=3).stdout == ""
+    done = reader.run(job.replace("self", leader), code=3)
+    assert done.stdout + done.stderr == ""
 
 
 def test_the_deployment_waits_until_the_cluster_is_green(fresh_cluster, tmp_path):

@@ -18,7 +18,7 @@ The check must not cost a voter. A leader that stays in service keeps the leader
 
 A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
 others who made the old majority make the new one. And they have to commit the change without that node. Nor does a
-stopped node need one to give up its vote: the cluster works without it already. But one that we cannot reach may
+stopped node need one to give up its vote: any write shows that the others commit. But one that we cannot reach may
 still be voting.
 """
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...driver import VOTER
 from ...wording import counted, listed, plural
 from ..status.quorum import Standing
-from .plan import Plan, TransferStep
+from .plan import AssignStep, Plan, TransferStep
 
 
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
@@ -15,10 +15,10 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
         if isinstance(step, TransferStep) and step.is_check:
             if leaders := ", then to ".join(step.next_leaders):
                 sentences += [[f"move the leadership to {leaders}, to check that the other voters can commit"], []]
-        elif step.address == subject:
-            sentences[-1].append(str(step).replace(subject, "it"))
         else:
-            sentences[-1].append(str(step))
+            is_removal = isinstance(step, AssignStep) and step.role is None
+            clause = f"remove {step.address} permanently" if is_removal else str(step)
+            sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
         subject = step.address
     texts = [", then ".join(clauses) for clauses in sentences if clauses]
     return [f"It will then {text}." if number else f"This will {text}." for number, text in enumerate(texts)]
@@ -27,7 +27,9 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
 def about_tolerance(plan: Plan) -> str:
     """How many voters may fail afterwards; "" if the plan does not change that, or loses the quorum."""
     before, after = Standing(plan.before), Standing(plan.meanwhile)
-    if not after.works or (after.voters, after.tolerates) == (before.voters, before.tolerates):
+    is_unchanged = (after.voters, after.tolerates) == (before.voters, before.tolerates)
+    voter_goes_down = any(one.id == plan.leaves and one.role == VOTER for one in plan.after)
+    if not after.works or (is_unchanged and not voter_goes_down):
         return ""
     away = [one.address for one in plan.after if one.id == plan.leaves or (one.drained and one.role == VOTER)]
     if away:

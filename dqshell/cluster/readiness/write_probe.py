@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ...driver import Listener
+from ...driver import Listener, Session
 from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
 from ...driver.routing.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
-from ...errors import Busy, DatabaseError, NoLeader
+from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
 from ...system import clock
 from ...system.log import Logger
 from ...system.shell_command import shell_command
@@ -41,11 +41,8 @@ def prove_write(
             listener.creates(database, allowed=False)
         to_check = None if view.leader else known  # the session checks the name when it has found a leader
         with target.session(database, listener, readonly=readonly, create=False, databases=to_check) as session:
-            session.limits.statement = target.patience  # a leader with a full disk may never answer
             begun = clock.monotonic()
-            with session.atomic(write=True):
-                [(version,)] = session.run("PRAGMA user_version").fetchall()
-                session.run(f"PRAGMA user_version = {version!r}")
+            _write_nothing(session, target)
         _log.info("the test write to %r has succeeded", database)
     except Busy:
         _log.info("the test write to %r has failed: the database is locked", database)
@@ -57,6 +54,33 @@ def prove_write(
         _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
         problem = f"a write to {database!r} failed: {error.message}"
     return (clock.monotonic() - begun) * 1000, problem
+
+
+def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> None:
+    """Raise Refused if a test write fails while this voter is stopped.
+
+    A change of the members would then hang, too, and starting the voter would no longer help.
+    """
+    not_proven = f"it is not proven that the others can commit without {stopped}"
+    try:
+        with target.session(database, listener, create=False) as session:
+            _write_nothing(session, target)
+    except Busy:  # most likely just a long transaction
+        listener.caveat(f"{database!r} stays locked, so {not_proven}")
+    except (Interrupted, Abandoned, NoLeader):
+        raise
+    except DatabaseError as error:
+        raise Refused(
+            f"not done: {not_proven}: the test write has failed: {error.reason}",
+            advice=f"Start {stopped} if you can, and check the disks of the others. --no-proof does it anyway.",
+        ) from None
+
+
+def _write_nothing(session: Session, target: Target) -> None:
+    session.limits.statement = target.patience  # a leader with a full disk may never answer
+    with session.atomic(write=True):
+        [(version,)] = session.run("PRAGMA user_version").fetchall()
+        session.run(f"PRAGMA user_version = {version!r}")
 
 
 def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, view: View) -> str:

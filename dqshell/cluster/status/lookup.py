@@ -32,6 +32,7 @@ class Leadership:
     def __init__(self, view: View) -> None:
         self.leader = view.leader
         self.leader_is_confirmed = view.leader_is_confirmed
+        self.has_members = view.authority is not None
         self._view = view
 
     def members(self) -> list[ServerInfo]:

@@ -86,7 +86,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online
     asks = plan.steps or (lowers_tolerance and operator.console.environment.interactive)
-    operator.approve(plan, f"Drain {node.address}" if asks else None, operator.summary(plan))
+    operator.approve_loss(plan, f"Drain {node.address}" if asks else None, node, no_proof)
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     text = f"{node.address} is drained, {_verdict(result, uncertain)}"
     if operator.console.on_terminal:

@@ -74,7 +74,7 @@ def _assign(operator: Operator, members: Sequence[Member], node: Member, new: in
     operator.check("assign", node.address)
     plan = operator.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
-    if not operator.carry_out(plan, question, node):
+    if not operator.carry_out(plan, question, node, no_proof):
         return operator.planned(plan, node=node.address)
     return operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=node.address)
 
@@ -194,7 +194,7 @@ def remove(call: Call, node: str, *, no_proof: bool) -> Result:
     operator.check("remove", leaving.address)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
     plan = operator.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
-    if not operator.carry_out(plan, question, leaving):
+    if not operator.carry_out(plan, question, leaving, no_proof):
         return operator.planned(plan, node=leaving.address)
     _forget_drain(operator, leaving)
     return operator.conclude(

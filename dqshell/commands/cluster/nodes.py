@@ -6,7 +6,7 @@ import click
 
 from ...cluster.status.lookup import Leadership, connect_to_leader, look_briefly
 from ...config.schema import MILLISECONDS, number
-from ...errors import Cancelled, ConfigurationError, Error, ExitCode, Refused
+from ...errors import Cancelled, ConfigurationError, Error, ExitCode, NoLeader, Refused
 from ...monitoring.node_table import show_nodes, unconfirmed
 from ...system.shell_command import shell_command
 from ..framework.call import Call
@@ -96,7 +96,13 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
         from ...cluster.status.survey import survey
 
-        view = Leadership(survey(target, console, patient))
+        try:
+            view = Leadership(survey(target, console, patient))
+        except NoLeader as error:
+            if expected is None or call.at_prompt or not view.has_members:  # a wrong address must not pass in silence
+                raise
+            console.detail(error.message)
+            return error.exit_code
     if expected is not None:
         if view.leads(expected):
             return ExitCode.OK

@@ -152,6 +152,8 @@ def verify_file(console: Console, path: str) -> Result:
         )
     with explained("read", path, sudo=True):  # otherwise, the error would be about its manifest
         os.stat(path)
+    if os.path.isdir(path):
+        raise Error(f"{path} is a folder", advice="Name one of the backups in it.")
     unchecked: list[str] = []
     with unpacked(path, console.progress) as plain:
         manifest = verify(path, console.progress, unchecked.append, plain)

@@ -142,6 +142,10 @@ def backup(
         advice = f"Type: {shell_command('dqshell', *command, path, f'{path}.db')}"
         raise InterfaceError(f"{path!r} is a database; also name the file to make", advice=advice)
     database = chosen_database(call, named, *command, "DATABASE", path if _is_path(path) else "FILE")
+    if named is None and not _is_path(path):
+        call.console.warning(
+            f"{path!r} is taken as the file for {database!r}. For another database, name it and a file"
+        )
     return backing_up.make(call, database, path, node, directory, at, is_named=named is not None)
 
 

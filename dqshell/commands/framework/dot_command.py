@@ -284,6 +284,7 @@ _ADVICE_FOR_MISSING_COMMANDS = {
         ("kill", "pause", "resume", "start", "stop"),
         "It exists only at the prompt of a temporary sandbox. Elsewhere, it is a subcommand of sandbox.",
     ),
+    **dict.fromkeys(("demote", "promote"), "To change the role of a node, type: .assign NODE voter|standby|spare"),
     "open": "The databases belong to the cluster: .use switches to another one.",
     "status": ".show shows the connection, and .nodes the cluster.",
     "undo": "Use ROLLBACK before a commit. Afterwards, the subcommand `history` writes the SQL that undoes a change.",

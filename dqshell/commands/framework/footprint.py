@@ -24,7 +24,8 @@ class Action(Enum):
 _WRITING = {Action.LOCK, Action.WRITE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # the lock lets a running write end first
 _CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
-_DRAINING = {*_HANDING_OVER, Action.WEIGHT, Action.ROLE}
+_TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # a test write, if the voter is stopped
+_DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
 
 # A command that is missing here only reads. An entry with an option holds instead of the command's own. With --dry-run,
 # a command only reads, unless it has an entry for that.
@@ -48,8 +49,8 @@ FOOTPRINTS: dict[str, set[Action]] = {
     "add": {Action.ROLE},
     "transfer": _HANDING_OVER,
     "health --prove": _HANDING_OVER,
-    "assign": {*_HANDING_OVER, Action.ROLE},
-    "remove": {*_HANDING_OVER, Action.ROLE},
+    "assign": _TAKING_A_VOTE,
+    "remove": _TAKING_A_VOTE,
     "drain": _DRAINING,
     "undrain": _DRAINING | _CATCHING_UP,
     "rolling-restart": _DRAINING | _CATCHING_UP,

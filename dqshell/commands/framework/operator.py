@@ -18,10 +18,12 @@ from ...cluster.leadership.transfer_guards import must_not_lead_again, report_ch
 from ...cluster.membership.administrator import Administrator, still_present
 from ...cluster.planning.approval import Approval, Scope
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
+from ...cluster.planning.known_databases import known_databases
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy
 from ...cluster.planning.summary import about_steps, about_tolerance
+from ...cluster.readiness.write_probe import check_writes_without
 from ...cluster.status.findings import UNLESS_RESTARTED
 from ...cluster.status.node import View
 from ...cluster.status.quorum import Member, Standing
@@ -32,7 +34,7 @@ from ...driver.routing.cluster_cache import Databases
 from ...errors import NoLeader, Refused, Unavailable
 from ...output.console import Console
 from ...output.question import confirm_plan
-from ...wording import joined
+from ...wording import joined, listed
 from .result import Result, Row
 
 if TYPE_CHECKING:
@@ -174,11 +176,25 @@ class Operator(Administrator):
         self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)
         return self.approval
 
-    def carry_out(self, plan: Plan, question: str, node: Member) -> bool:
+    def approve_loss(self, plan: Plan, question: str | None, node: Member, no_proof: bool) -> None:
+        """`approve` for a plan that may take the vote from `node`. If that is stopped, a test write follows."""
+        is_usual_drain = plan.leaves is not None and node.answers
+        summary = self.summary(plan, None if is_usual_drain else node)
+        lacks_check = node.is_stopped and plan.takes_vote_of(node) and not plan.next_leaders
+        databases = []
+        if lacks_check and not (no_proof or self.force):
+            databases = known_databases(self.view, self.target.network, self.policy)
+        if databases:
+            summary.append("A test write comes first.")
+        self.approve(plan, question, summary)
+        if databases:
+            check_writes_without(node.address, databases[0], self.target, self.console)
+
+    def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
         """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""
         self.show_plan(plan)
         if not self.dry_run:
-            self.approve(plan, question, self.summary(plan, node))
+            self.approve_loss(plan, question, node, no_proof)
             self.perform(plan)
         return not self.dry_run
 
@@ -189,8 +205,8 @@ class Operator(Administrator):
     def conclude(
         self, what: str, before: Members, *last_steps: str, planned: Members | None = None, **fields: object
     ) -> Result:
-        """The result of what was carried out, even if there is no leader any more. A terminal shows the present quorum
-        only if a voter is offline.
+        """The result of what was carried out, even if there is no leader any more. In place of the present quorum, a
+        terminal shows which voters are offline.
 
         `planned`: the members that `what` assumes. If the one in the field `node` differs by now, that is added.
         """
@@ -209,9 +225,10 @@ class Operator(Administrator):
                     self.console.warning(what)
             standing = Standing(after)
             text = f"{what}; {standing}"
-            if self.console.on_terminal and standing.online == standing.voters:
+            if self.console.on_terminal:
                 self.console.detail(f"right now: {standing}")
-                text = f"{what}."
+                absences = [one.absence for one in after if one.role == VOTER and not one.online]
+                text = f"{what}. But {listed(absences)}." if absences else f"{what}."
         return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 
     def result(

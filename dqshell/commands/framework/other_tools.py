@@ -26,6 +26,7 @@ _PHRASES = {
     "config get-contexts": "profiles",
     "config view": "config",
     "delete node": "remove *",
+    "demote": "assign * standby",
     "describe node": "describe *",
     "endpoint hashkv": f"compare {DATABASE}",
     "handover": "transfer *",
