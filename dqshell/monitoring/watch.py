@@ -18,7 +18,7 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.observer import Observer
 from ..cluster.status.target import Target
 from ..driver import VOTER, Listener
-from ..driver.routing.cluster_identity import another_cluster, same_cluster
+from ..driver.routing.cluster_identity import going_on_with, same_cluster
 from ..output.console import Console, safe
 from ..system import clock
 from ..system.deadline import Deadline
@@ -114,7 +114,7 @@ class _Watcher:
             view = named if named.leader_is_confirmed else view
         leader = view.leader
         if before and leader is not None and view.leader_is_confirmed and not same_cluster(before, leader.members):
-            self._notice(another_cluster(leader.address, before, leader.members))
+            self._notice(going_on_with(leader.address, before, leader.members))
             cluster.follow(leader.members)
         return view
 

@@ -89,6 +89,14 @@ def another_cluster(node: str, before: Iterable[Identified], now: Iterable[Ident
     return f"{node} belongs to ANOTHER cluster: the members were {_list_members(before)}, and are {_list_members(now)}"
 
 
+def going_on_with(node: str, before: Collection[Identified], now: Collection[Identified]) -> str:
+    """The notice of a session or a watch that follows this node, although it lists other members."""
+    if not keys(now) <= keys(before):
+        return another_cluster(node, before, now)
+    members = f"the members were {_list_members(before)}, and are {_list_members(now)}"
+    return f"going on with {node}, whose cluster has shrunk, was recovered, or is ANOTHER cluster: {members}"
+
+
 def about_stranger(members: Iterable[Identified], has_leader: bool) -> str:
     """What to say of a node that lists these members in place of ours. Without a leader, it may only be out of date."""
     if has_leader:

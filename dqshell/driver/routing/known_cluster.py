@@ -218,10 +218,10 @@ class Census:
 
     def refusal(self, stranger: str) -> Refused:
         """The error for a search that has found only the cluster of this stranger."""
-        return Refused(
-            another_cluster(stranger, self.members, self.strangers[stranger]),
-            advice=f"Nothing was sent to it. {go_to(stranger)}",
-        )
+        advice = f"Nothing was sent to it. {go_to(stranger)}"
+        if self._listed:
+            advice += " The cluster.yaml is then out of date, as it is after a recovery."
+        return Refused(another_cluster(stranger, self.members, self.strangers[stranger]), advice=advice)
 
     def agrees_with(self, members: Sequence[ServerInfo]) -> bool:
         """Whether the cluster with these members is the only one that can be meant. Named servers may be of several."""

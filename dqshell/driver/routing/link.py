@@ -31,7 +31,7 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
 from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
-from .cluster_identity import another_cluster, distinctive, keys, same_cluster
+from .cluster_identity import distinctive, going_on_with, keys, same_cluster
 from .known_cluster import KnownCluster
 from .leader import Search
 from .network import Limits, Listener, Network
@@ -318,7 +318,7 @@ class Link:
         """Take note of the cluster whose leader this search has just reached."""
         cluster, members = self.cluster, search.members
         if search.census.has_moved and cluster.members:
-            self.listener.caveat(another_cluster(address, cluster.members, members))
+            self.listener.caveat(going_on_with(address, cluster.members, members))
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, clock.monotonic()
         if same_cluster(cluster.listed_members, members):
