@@ -486,6 +486,8 @@ class Console(Listener):
                 advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
         beginning = "" if plan else f"{question}. "
+        if len(f"{beginning}Go on? [y/N] yes") >= self.environment.width:
+            beginning = f"{beginning.rstrip()}\n".lstrip()
         if self.ask(f"{beginning}Go on? [y/N] ", YES + self._ways_to_decline) not in YES:
             raise Declined("cancelled")
 

@@ -32,9 +32,7 @@ def run(cluster, database, tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("guess", "line"),
     [
-        ("nodes --json", "nodes -f json"),
-        ("nodes -o json", "nodes -f json"),
-        ("nodes --endpoints=NODE --csv", "nodes -s NODE -f csv"),
+        ("nodes --endpoints=NODE --tsv", "nodes -s NODE -f tsv"),
         ("DB --file mig.sql", "DB --read mig.sql"),
         ("-q DB mig.sql", "-q DB --read mig.sql"),
         ("get nodes", "nodes"),
@@ -42,15 +40,11 @@ def run(cluster, database, tmp_path, monkeypatch):
         ("cordon 2 --timeout 9", "--timeout 9 drain 2"),
         ("DB backup copy.db", "backup DB copy.db"),
         ("backup DB -o copy", "backup DB copy"),
-        ("import DB books.csv books", "import DB books.csv --table books"),
-        ("export DB books out.csv", "export DB books -o out.csv"),
-        ("export DB 'select * from books' out.csv", "export DB --query 'select * from books' -o out.csv"),
-        ("import DB books books.csv", "import DB --table books books.csv"),
+        ("export DB 'select * from books' out.csv", "export --query 'select * from books' -o out.csv DB"),
         ("nodes --endpoints=http://NODE", "nodes -s NODE"),
-        ("DB --csv --header 'SELECT 1'", "DB -f csv -header 'SELECT 1'"),
+        ("DB --tsv --bail 'SELECT 1'", "DB -f tsv -bail 'SELECT 1'"),
         ("DB --command 'SELECT 1'", "DB -e 'SELECT 1'"),
         ("'SELECT 1' -d DB", "DB 'SELECT 1'"),
-        ("leader --json", "leader -f json"),
         ("nodes --no-headers", "nodes -f list"),
         ("query DB 'SELECT 1'", "DB 'SELECT 1'"),
         ("DB describe books", "DB 'describe books'"),
@@ -180,5 +174,5 @@ def test_a_script_that_fails_in_a_transaction_has_one_error(run):
 
 
 def test_a_wrong_option_beside_help_is_a_plain_error():
-    done = within("nodes", "--json", "-h")
-    assert (done.code, done.stdout, done.first) == (2, "", "error: dqshell nodes has no option --json")
+    done = within("nodes", "--tsv", "-h")
+    assert (done.code, done.stdout, done.first) == (2, "", "error: dqshell nodes has no option --tsv")

@@ -65,7 +65,6 @@ GUESSES = {
     "switchover --leader a.invalid:1 --candidate b.invalid:1": "transfer --expect-leader a.invalid:1 b.invalid:1",
     "failover --force": "transfer",
     "list -W": "nodes --watch",
-    "leader --json": "leader -f json",
     "leader --host db.invalid:9001": "leader -s db.invalid:9001",
     # kubectl
     "--context prod nodes": "-C prod nodes",

@@ -47,8 +47,10 @@ WITH_TILDE = {
 
 
 @pytest.fixture
-def run(cluster, database, tmp_path, monkeypatch):
+def run(cluster, database, tmp_path, tmp_path_factory, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    for name in "XDG_STATE_HOME", "XDG_CACHE_HOME":  # `compare` must not know the databases of other tests
+        monkeypatch.setenv(name, str(tmp_path_factory.mktemp("state")))
     Path("people.csv").write_text("id,name\n1,Ada\n")
 
     def run(line, **more):
@@ -189,10 +191,34 @@ def test_a_corrected_import_fills_the_table_that_was_meant(words, table, run):
     assert run(f"export {table}").stdout == "1|Ada\n"
 
 
-@pytest.mark.parametrize("words", ["books", "--table books"])
-def test_a_corrected_export_writes_the_file(words, run):
-    [line] = suggested(run(f"export {words} out.csv -H", DQSHELL_CREATE=""), code=1)
-    assert run(line).code == 0
+@pytest.mark.parametrize("words", ["people.csv staff", "staff people.csv"])
+def test_the_table_of_an_import_may_follow_the_database(words, run):
+    assert run(f"import {{database}} {words}").code == 0
+    assert run("import {database} people.csv people.csv").code == 2
+    assert run("export staff").stdout == "1|Ada\n"
+
+
+@pytest.mark.parametrize("option", ["--json", "-o json", "--output json"])
+def test_a_format_may_be_spelled_as_in_other_tools(option, run):
+    assert json.loads(run(f"{option} 'SELECT title FROM books'").stdout) == [{"title": "Emma"}]
+    assert len(json.loads(run(f"nodes {option}").stdout)) == 3
+
+
+def test_the_option_of_psql_makes_one_transaction(run):
+    assert run("-1 'DELETE FROM books; SELECT nope'").code == 1
+    assert run("export books").stdout == "1|Emma\n"
+
+
+def test_one_table_comes_back_as_the_help_of_restore_says(run):
+    assert run("backup library.db").code == run("'DROP TABLE books'").code == 0
+    [line] = re.findall(r"dqshell (--directory .*) \| dqshell library", run("restore --help").stdout)
+    assert run("{database}", stdin=run(line).stdout).code == 0
+    assert run("export books").stdout == "1|Emma\n"
+
+
+@pytest.mark.parametrize("words", ["books", "--table books", "{database} books", "{database} --table books"])
+def test_the_file_of_an_export_may_come_last(words, run):
+    assert run(f"export {words} out.csv -H").code == 0
     assert Path("out.csv").read_text() == "id,title\n1,Emma\n"
 
 

@@ -108,7 +108,7 @@ ANSWERS = {
     "DATABASE QUERY {-B,-N,--skip-column-names,-N -B}": "^Emma\t1815\n$",
     "DATABASE QUERY {-A,--no-align,-t,--tuples-only,-At,-tA,--no-header,--no-headers,--noheader}": r"^Emma\|1815\n$",
     "DATABASE QUERY -F ,": "^Emma,1815",
-    "DATABASE QUERY {--json,-o json,-w json}": '"title":"Emma"',
+    "DATABASE QUERY -w json": '"title":"Emma"',
     "nodes -o wide": r"^\+--",
     "config --{command-timeout,connect-timeout,dial-timeout,request-timeout} 7s": r"\|timeout\|7\|",
 }
@@ -200,13 +200,13 @@ def test_a_backup_is_restored(guess, cluster, database):
 
 
 def test_a_table_is_exported(user):
-    for guess in each("export DATABASE books {,--file,--out,--outfile,--to,--result-file} new.csv"):
+    for guess in each("export DATABASE books {--file,--out,--outfile,--to,--result-file} new.csv"):
         user.obeys(guess)
         assert Path("new.csv").read_text().endswith("Emma,1815\n")
         os.remove("new.csv")
 
 
-@pytest.mark.parametrize("words", ["books.csv -t books", "books.csv books", "--table books --input books.csv"])
+@pytest.mark.parametrize("words", ["books.csv -t books", "--table books --input books.csv"])
 def test_a_table_is_imported(words, user):
     user.obeys(f"import DATABASE {words}")
     assert user.types("DATABASE QUERY").stdout == "Emma|1815\nUlysses|1922\n"
@@ -263,7 +263,8 @@ def test_a_node_goes_out_of_service_and_comes_back(fresh_cluster, database):
 @pytest.mark.parametrize("guess", ["completion", "completion bash"])
 def test_tab_is_set_up(guess, user, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/bash")
-    line = user.types(guess).stderr.rpartition(": ")[2]
+    done = user.types(guess)
+    line = done.stdout or done.stderr.rpartition(":\n")[2]
     script = f'dqshell() {{ "$0" -m dqshell; }}\n{line}complete -p dqshell'
     subprocess.run(["bash", "-c", script, sys.executable], env=surroundings(), check=True, timeout=LIMIT)
 

@@ -114,7 +114,9 @@ def test_removing_the_sandbox(tmp_path, free_port):
 def test_each_way_to_name_the_nodes_opens_a_prompt(reader):
     del reader.variables["DQSHELL_SERVERS"]
     machines.write(reader.home, "/var/lib/app/cluster.yaml", machines.cluster_yaml(reader.addresses))
-    assert reader.type(block("reaching", "file://")).count(f"library@{reader.addresses[0]}> .quit") == 3
+    assert (
+        reader.type(block("reaching", "app/cluster.yaml library")).count(f"library@{reader.addresses[0]}> .quit") == 3
+    )
 
 
 def test_tunnels(cluster, tmp_path):

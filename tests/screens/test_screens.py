@@ -38,7 +38,7 @@ VARYING = [
     (r"\b[0-9a-f]{13,16}\b( *\|)?", lambda found: "0123456789abcdef" + (" |" if found[1] else "")),
     (r"\| +\d+\.\d+ +(?=\|)", lambda found: "| 0.5".ljust(len(found[0]))),
     (r"\b\d+(?:\.\d+)? (m?s)\b", r"1 \1"),
-    (r"\([\d,]+ a second\)", "(100 a second)"),
+    (r" \([\d,]+ a second\)", ""),
     (r"\d{4}-\d\d-\d\dT[\d:]+Z", "2026-01-31T02:10:00Z"),
     (r"(?<=all nodes: dqlite ).*", "from 1.18.3 on"),
     (r"notice: \S+ did not hand over promptly[^$]*?again\n", ""),  # on a busy machine
@@ -165,7 +165,7 @@ def test_the_data(desk, tmp_path):
     (tmp_path / "people.csv").write_text("name,born\nAda,1815\nAlan,1912\n")
     desk.check("backup", "dqshell backup shop.db")
     desk.check("import", "dqshell import people.csv")
-    desk.check("export", "dqshell export --table people -o people.json")
+    desk.check("export", "dqshell export people people.json")
     desk.check("compare", "dqshell compare")
     desk.check("restore", "dqshell restore --force shop.db shop", "y")
 

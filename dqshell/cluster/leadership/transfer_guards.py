@@ -90,7 +90,8 @@ def between_writes(leader: str, database: str, network: Network, listener: Liste
                 lock = ask_for_lock(connection, WRITERS_WAIT_SECONDS)
                 if lock is not Lock.TAKEN:
                     listener.notice(
-                        f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s"
+                        f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s, "
+                        "and may be lost"
                     )
         yield lock is Lock.BLOCKED
 

@@ -290,7 +290,8 @@ def _how_to_get_a_third(view: View) -> str:
     candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is not None:  # an application assigns the roles itself
         return "add a third, or remove one"
-    return f"To get a third, run this here: {shell_command('dqshell', 'assign', candidates[0].address, 'voter')}"
+    best = min(candidates, key=lambda one: (one.role != STANDBY, one.weight or 0))  # a stand-by has the data already
+    return f"To get a third, run this here: {shell_command('dqshell', 'assign', best.address, 'voter')}"
 
 
 def _node_problem(node: Node, view: View, max_latency: float | None, is_brief: bool) -> Finding | None:
@@ -344,7 +345,7 @@ def _warnings(view: View, listed: Mapping[int, str], is_brief: bool) -> Iterator
     yield from _about_drained_members(view)
     yield from _about_releases(view)
     roles = {member.role for member in members}
-    if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
+    if VOTER in roles and len(roles) > 1 and STANDBY not in roles and not is_brief:
         yield Finding("there is no stand-by that could replace a voter immediately")
     cut_off = [about(node, node.said) for node in view.cut_off]  # these are problems
     yield from (finding for finding in contradictions(view) if finding not in cut_off)

@@ -169,12 +169,14 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
     FILE may be a backup or any other SQLite file, also a compressed one, or - for standard input. It is checked first.
-    A database that already has tables is replaced only with --force.
+    A database that already has tables is replaced only with --force. The last example brings back only one table, which
+    must not exist.
 
     Examples:
       dqshell restore library.db library
       dqshell restore --force --dry-run library.db library
       zstdcat library.db.zst | dqshell restore --force --yes - library
+      dqshell --directory library.db main '.dump books' | dqshell library
 
     DATABASE must be named even if one is configured, because its content is replaced.
 

@@ -10,7 +10,7 @@ import click
 
 from ...config.schema import number
 from ...driver import Session
-from ...errors import ExitCode, InterfaceError, ProgrammingError
+from ...errors import ExitCode, InterfaceError
 from ...import_export import exporting
 from ...import_export.importing.plan import ImportPlan
 from ...import_export.importing.reading import form_of
@@ -32,6 +32,7 @@ from ..framework.options import (
     choose,
     connection_options,
     fresh_option,
+    is_to_be_run,
     one_of,
     show_options,
     statement_timeout_option,
@@ -58,6 +59,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @click.command("import", cls=Command, changes=True)
 @click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
 @click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
+@click.argument("table_argument", type=Kind("TABLE"), required=False)
 @click.option(
     "--table",
     type=Kind("TABLE"),
@@ -150,6 +152,8 @@ def import_(
     If the import ends early, the message gives the --skip that resumes it.
     """
     options = typed_options(call, *_OPTIONS_TO_REPEAT)
+    if len(words) == 3:
+        words, table = _without_table(words, table)
     database, file = _database_and_file(call, words, table, options)
     must_be_new = table is None
     if table is None:
@@ -200,6 +204,18 @@ def import_(
 
 def _import_command(database: str, file: str, table: str, options: Sequence[str]) -> str:
     return shell_command("dqshell", "import", "--table", table, *options, "--", database, file)
+
+
+def _without_table(words: Sequence[str], option: str | None) -> tuple[tuple[str, ...], str]:
+    """Split three arguments into the database with the file, and the table. Raises InterfaceError."""
+    database, file, table = words
+    if are_swapped(file, table):  # the order of sqlite-utils
+        file, table = table, file
+    if option is not None or os.path.isfile(table) or exporting.is_file_name(table):
+        raise InterfaceError("only one file can be imported at a time, into one table")
+    if are_swapped(file, database):
+        raise wrong_order(file, database, "import", "--", "DATABASE", database, "TABLE")
+    return (database, file), table
 
 
 def _database_and_file(call: Call, words: Sequence[str], table: str | None, options: Sequence[str]) -> tuple[str, str]:
@@ -273,6 +289,7 @@ def settings_for(path: str, mode: str = "") -> Settings:
 @click.command(cls=Command)
 @click.argument("database", type=DATABASE_OR_NEXT, required=False)
 @click.argument("table_argument", type=Kind("TABLE"), required=False)
+@click.argument("file", type=FILE_OR_STREAM, required=False)
 @click.option("--table", type=Kind("TABLE"), help="the table, instead of the argument TABLE")
 @click.option("--query", type=Kind("SQL"), help="export the result of this query instead of a table")
 @click.option("-o", "--output", type=FILE_OR_STREAM, help="the target file  [default: -, standard output]")
@@ -296,7 +313,7 @@ def export(
     csv, tsv and xlsx have a header only with -H.
 
     Examples:
-      dqshell export books -o books.csv -H
+      dqshell export books books.csv -H
       dqshell export library --table books -o books.xlsx
       dqshell export library --query "SELECT title FROM books" -f json
 
@@ -304,8 +321,12 @@ def export(
     gets the permissions that the umask allows, and a replaced file keeps its own. With --private, only its owner can
     read it.
     """
+    if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
+        words, output = words[:-1], words[-1]
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
-    options = typed_options(call, "table", "query", "output", "format", "headers", "private")
+    options = typed_options(call, "table", "query", "format", "headers", "private")
+    if output is not None:
+        options += ["-o", output]
     named, table = _database_and_table(call, words, table, query, options)
     database = chosen_database(call, named, "export", *options, "--", "DATABASE", *words)
     _check_output(path, private, format)
@@ -320,10 +341,10 @@ def export(
     if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
         settings.table = table
     with call.session(database, is_asked_for=named is not None) as session:
-        if named and table and output is None and exporting.is_file_name(words[-1]) and _is_empty(session):
-            command = shell_command("dqshell", "export", *options, "-o", words[-1], "--", *words[:-1])
-            raise ProgrammingError(f"there is no database {named!r}", advice=f"To write to a file, run: {command}")
         export: Callable[[Write], None]
+        if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
+            command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
+            raise InterfaceError(f"there is no table {table}", advice=f"Type: {command}")
         if table is None:
             export = partial(exporting.export_query, session, console, str(query), settings)
         else:
@@ -339,15 +360,25 @@ def export(
                 _report_file(console, path, size, settings)
 
 
+def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
+    """Whether the last argument of an export is its file. `has_source`: an option names the table or the query."""
+    if not (words and exporting.is_file_name(words[-1])):
+        return False
+    without_database = 1 if has_source else 2
+    return len(words) > without_database or (len(words) == without_database and not is_database(call, words[0]))
+
+
 def _database_and_table(
     call: Call, words: Sequence[str], table: str | None, query: str | None, options: Sequence[str]
 ) -> tuple[str | None, str | None]:
     """Read the arguments of an export. Each of the two is None if it was not named. Raises InterfaceError."""
     if table is not None and query is not None:
         raise InterfaceError("--table and --query exclude each other")
-    if table is not None or query is not None:
-        if len(words) == 2:
-            raise InterfaceError("name a table or a query only once", advice="A file needs -o before it.")
+    has_source = table is not None or query is not None
+    if len(words) > (1 if has_source else 2):
+        advice = "A file needs -o before it, unless its extension is that of a format."
+        raise InterfaceError("name a table or a query only once, and only one file", advice=advice)
+    if has_source:
         return words[0] if words else None, table
     if len(words) == 2:
         return words[0], words[1]

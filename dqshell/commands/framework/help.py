@@ -42,7 +42,8 @@ Usage: dqshell [OPTIONS] [COMMAND] ...
   dqshell -s HOST:PORT DATABASE              open a prompt for SQL
   dqshell -s HOST:PORT DATABASE "SELECT 1"   run SQL and exit
   dqshell -s HOST:PORT DATABASE < FILE       run a script
-  dqshell -s HOST:PORT nodes                 list the nodes of the cluster
+  dqshell -s HOST:PORT nodes -f json         list the nodes, for a program
+  dqshell -s HOST:PORT backup DATABASE FILE  also: restore FILE DATABASE
   sudo dqshell -C microk8s health            check the cluster of MicroK8s
   dqshell --version                          show the versions
 """

@@ -203,7 +203,7 @@ sqlite3_options = together(
     _refused_option("-nullvalue", "-e '.nullvalue X'"),
     _refused_option("-cmd", "-e"),
     _refused_option("-init", "--read FILE"),
-    _refused_option("-1", "--transaction"),  # of psql
+    _sqlite3_option("-1", "transaction"),  # of psql
 )
 message_options = together(
     sqlite3_options,

@@ -79,6 +79,8 @@ DIRECTORY = PathKind("DIR", "standard input or output cannot stand for a directo
 # A database whose place among the arguments varies, as in "[DATABASE] FILE". The command itself looks it up.
 DATABASE_OR_NEXT = Kind("DATABASE")
 
+_FORMATS_OF_OTHER_TOOLS = ("csv", "json")
+
 
 class Command(click.Command):
     """A command of the command line. Its function gets a `Call`, the arguments, and the options that it names."""
@@ -97,6 +99,8 @@ class Command(click.Command):
         try:
             rest = super().parse_args(ctx, _with_long_flags(self.params, args, ctx.allow_interspersed_args))
         except click.NoSuchOption as error:
+            if respelled := self._with_our_format(args, error.option_name):
+                return self.parse_args(ctx, respelled)
             raise self._unknown_option(error.option_name, name) from None
         except click.BadOptionUsage as error:
             option = next(param for param in self.params if error.option_name in param.opts)
@@ -110,6 +114,20 @@ class Command(click.Command):
         ctx.meta[ORDER] = [option.name for option, _ in typed]
         ctx.meta[OVERRIDDEN] = list(_override_notices(self.options, typed))
         return rest
+
+    def _with_our_format(self, words: Sequence[str], unknown: str) -> list[str]:
+        """The words with our option in place of `--json`, `-o json` or `--header`; none for any other unknown one."""
+        if "--format" not in _by_flag(self.params) or words.count(unknown) != 1:
+            return []
+        index = words.index(unknown)
+        before, behind = words[:index], words[index + 1 :]
+        if unknown.removeprefix("--") in _FORMATS_OF_OTHER_TOOLS:
+            return [*before, "--format", unknown.removeprefix("--"), *behind]
+        if unknown == "--header" and "--headers" in _by_flag(self.params):
+            return [*before, "--headers", *behind]
+        if unknown in ("-o", "--output") and behind and behind[0] in _FORMATS_OF_OTHER_TOOLS:
+            return [*before, "--format", *behind]
+        return []
 
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         from difflib import get_close_matches  # only a mistake needs it

@@ -79,7 +79,8 @@ def mistaken_words(
             advice = "--read runs a script, import loads a table, and restore loads a backup."
             return ConfigurationError(message, advice=advice)
         names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
-        return ConfigurationError(message, advice=_NO_GUESS) if names_command else None
+        is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better
+        return None if is_meant_as_sql else ConfigurationError(message, advice=_NO_GUESS)
     options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
         options.remove(word)
@@ -254,7 +255,7 @@ def _argument_as_option(command: Command, words: list[str], last: Sequence[str])
             names = ["output"]
         else:
             names = ["table"]
-        if (command.name, *names[:1]) in (("export", "table"), ("archive", "directory")):
+        if (command.name, *names[:1]) in (("export", "table"), ("import", "table"), ("archive", "directory")):
             continue  # an argument has named that already
         index = _last_index(words, value)
         yield from ([*words[:index], flag, *words[index:]] for flag in _flags_named(command, names))

@@ -74,7 +74,7 @@ def how_to_complete(shell: str) -> str:
         line = f"{command} | source"
     else:
         line = f'eval "$({command})"'
-    return f"To set up Tab, put this line into the start file of {shell}: {line}"
+    return f"To set up Tab, put this line into the start file of {shell}:\n  {line}"
 
 
 def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:

@@ -11,6 +11,7 @@ from ...config.schema import CLUSTER, SHELL, Key, Setting
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
 from ...errors import ConfigurationError, ExitCode
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
@@ -135,4 +136,6 @@ def _tell_of_named_clusters(call: Call) -> None:
     if configuration is not None and configuration.clusters:
         call.console.notice(f"-C also takes the names in the configuration file: {', '.join(configuration.clusters)}")
     elif call.console.is_for_a_person:
-        call.console.notice("to give a cluster of your own a name for -C, see: dqshell config --help")
+        call.console.notice(
+            f"to give your own cluster a name for -C, see: {shell_command('dqshell', 'config', '--help')}"
+        )

@@ -27,7 +27,7 @@ from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ..node.connection import Connection
 from ..quirks import partial_effects
-from ..quirks.releases import KEEPS_TRANSACTIONS
+from ..quirks.releases import HANGS_ON_CUT_RESULTS
 from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
@@ -102,9 +102,12 @@ class Settlement:
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict
-        if link.kind.may(KEEPS_TRANSACTIONS):
-            cure = f"If its client is gone, restart {link.address or 'the leader'}."
-            verdict = verdict.amended(advice=f"{how_to_wait(shell_command)} {cure}")
+        if needs_restart(link.members, link.kind):
+            cure = f"restart {link.address or 'the leader'}."
+        else:
+            afterwards = f", and restart {link.address} afterwards" if link.kind.may(HANGS_ON_CUT_RESULTS) else ""
+            cure = f"end it with a transfer{afterwards}: {shell_command('dqshell', 'transfer')}"
+        verdict = verdict.amended(advice=f"{how_to_wait(shell_command)} If its client is gone, {cure}")
         lost_locks = link.network.lost_locks
         return lost_locks.explained(verdict, link.address, link.database, link.members, link.kind) or verdict
 

@@ -133,7 +133,9 @@ class Import:
             return
         self._loading.settle()
         self._report_oddities(rows)
-        speed = f"in {seconds:.1f} s ({bulk.applied / max(seconds, 0.001):,.0f} a second)"
+        speed = f"in {seconds:.1f} s"
+        if seconds >= 1:
+            speed += f" ({bulk.applied / seconds:,.0f} a second)"
         summary = f"{counted(bulk.applied, 'row')} imported into {self._plan.table} {speed}"
         if self._rejected:
             summary += f", {self._rejected:,} rejected"
