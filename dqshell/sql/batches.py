@@ -114,7 +114,8 @@ class Batches:
         if self._alone:
             self._alone -= 1
             return None
-        if not self._kinds or self._is_harmless is False:
+        has_neighbour = begin + 1 < len(items) and isinstance(items[begin + 1], SplitStatement)
+        if not (self._kinds and has_neighbour) or self._is_harmless is False:
             return None
         statements, groups, keys = self._collect(items, begin)
         if len(statements) < _MIN_BATCH_STATEMENTS:

@@ -100,12 +100,16 @@ class Parameters:
 
     def of(self, sql: str) -> Sequence[Value]:
         """The values for a statement. Raises NoValue if one is missing. Only statements about rows need any."""
-        numbered = numbered_names(sql)
-        keys = {name: self._key_of(name) for name in numbered if name}  # a number may have no parameter
-        self._used.update(keys.values())
-        if not all(keys.values()) and _is_about_rows(sql):
-            raise self._no_value([name for name, key in keys.items() if not key], sql)
-        return [self._values.get(keys.get(name, "")) for name in numbered]
+        values, missing = [], []
+        for name in numbered_names(sql):
+            key = self._key_of(name)
+            self._used.add(key)
+            values.append(self._values.get(key))
+            if name and not key:  # a number may have no parameter
+                missing.append(name)
+        if missing and _is_about_rows(sql):
+            raise self._no_value(missing, sql)
+        return values
 
     def _key_of(self, name: str) -> str:
         """The name under which the value of a parameter is stored, with or without its sign; "" if it has none."""

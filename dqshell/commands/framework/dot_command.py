@@ -111,6 +111,10 @@ class DotCommandSpec:
         return first[0].lower() + first[1:]
 
     @cached_property
+    def _fewest(self) -> int:
+        return sum(not word.startswith("[") for word in self.arguments.split())
+
+    @cached_property
     def most(self) -> int:
         """The largest number of arguments."""
         return 100 if self.arguments.endswith(("...", "...]")) else len(self.arguments.split())
@@ -134,7 +138,7 @@ class DotCommandSpec:
         if self.kinds[-1:] in (["STATEMENT"], ["LINE"]):
             return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
         # A final semicolon is a habit from SQL, unless it may belong to a value.
-        if _TEXTS.isdisjoint(self.kinds[-1:]) and not re.search(r"-null[=\s]+\S+$", rest):
+        if ";" in rest and _TEXTS.isdisjoint(self.kinds[-1:]) and not re.search(r"-null[=\s]+\S+$", rest):
             rest = re.sub(r"(?<!\\);\s*$", "", rest)
         return split_words(rest, self.name)
 
@@ -148,8 +152,7 @@ class DotCommandSpec:
             name = str(option.name)
             if isinstance(option.type, PathKind) and (value := options.get(name)):
                 options[name] = tuple(map(_with_home, value)) if isinstance(value, tuple) else _with_home(value)
-        required = [word for word in self.arguments.split() if not word.startswith("[")]
-        if not len(required) <= len(words) <= self.most:
+        if not self._fewest <= len(words) <= self.most:
             raise self.misused()
         if words and self.kinds[0].startswith("FILE"):  # no command has its file in another place
             words = [_with_home(words[0]), *words[1:]]

@@ -247,6 +247,8 @@ class Interpreter:
                 return False
             if batch is not None:
                 done = batch.done
+            elif is_command:  # no query is sent ahead of one
+                done = 1
             else:
                 done = 1 + self._executor.show_arrived()
             self.position.number += done - 1  # `_begin_item` has counted the first one
