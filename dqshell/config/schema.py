@@ -15,6 +15,7 @@ from typing import TypeGuard
 Setting = str | float | bool
 
 
+_SECONDS_IN = {"s": 1, "m": 60, "h": 3600}
 _MAX_TIMER_SECONDS = 1e6
 _MAX_NUMBER = 1 << 63
 
@@ -89,6 +90,8 @@ class SettingType:
         if not text.isascii() or "_" in text:  # Python would read 1_000, and the digits of other scripts
             raise ValueError(self.words)
         try:
+            if self is SECONDS and text[-1:] in _SECONDS_IN:
+                return self.check(float(text[:-1]) * _SECONDS_IN[text[-1]])
             return self.check(self.of(text))
         except ValueError:
             raise ValueError(self.words) from None

@@ -234,7 +234,8 @@ class ClusterScreen:
             latency = "lost"
             if node.is_online and node.latency is not None:
                 latency = f"{node.latency:.2f}"
-            text = columns(numbers[node.address], safe(node.address), node.role_name or "stranger", latency)
+            role = "leader" if node.is_leader else node.role_name or "stranger"
+            text = columns(numbers[node.address], safe(node.address), role, latency)
             text += sparkline(_last(self._latencies[node.address], room)).ljust(room)
             if trouble := self._trouble.get(node.address):
                 rows.append((f"{text}  {safe(trouble)}", _RED))

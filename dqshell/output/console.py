@@ -297,6 +297,11 @@ class Console(Listener):
         if shown and not self._verbosity.as_json:
             self.say(text)
 
+    def conclude(self, text: str) -> None:
+        """Give the answer of a command that prints nothing on stdout. A terminal does not call it a notice."""
+        tell = self.narrate if self.environment.stderr_is_terminal else self.notice
+        tell(text)
+
     def greet(self, text: str) -> None:
         """Write the first lines of the prompt, which are only for a person who has not asked for silence."""
         if self.environment.stderr_is_terminal and not (self._verbosity.quiet or self._verbosity.as_json):

@@ -29,7 +29,7 @@ _ANY_PROGRAM = r"(?:(?<=Run: )|(?<=, run: )|(?<=and run: )|(?<=[Rr]un `))[\w/]+"
 _SUDO_DQSHELL = r"\bsudo (?:-u \S+ |\S+=\S* )*\S*dqshell"
 _COMMAND = rf"(?:\bdqshell|(?P<other>{_SUDO_DQSHELL}|{_KNOWN_PROGRAM}|{_ANY_PROGRAM})) {_WORDS}"
 # A sentence that ends with a command in backticks, or with the place to run it.
-_QUOTED_COMMAND = r"(?<=\b[Rr]un) `(?P<command>[^`]+)`(?P<place> here| on its machine|)(?:\. |\.?$)"
+_QUOTED_COMMAND = r"(?<=\b[Rr]un) `(?P<command>[^`]+)`(?P<place> here| there| on its machine|)(?:\. |\.?$)"
 # The colon before a command or a dot-command at the end of a text. A sentence would end with a full stop.
 _FINAL_COMMAND = rf": (?=(?:{'|'.join(re.escape(start.lstrip()) for start in _COMMANDS)})(?!.*\. [A-Z]).*[^.:]$)"
 # The continuation of these lines is indented: messages, items of a list, and what is indented itself.

@@ -180,4 +180,4 @@ def mode_named(name: str) -> str:
         if name and known.startswith(name) and mode != "qbox":
             return mode
     names = " ".join(sorted(MODES))
-    raise InterfaceError(f"there is no mode {name!r}; there are: {names}, and tabulate's {' '.join(TABULATE_MODES)}")
+    raise InterfaceError(f"there is no mode {name!r}; there are: {names}, and tabulate's, which the manual lists")

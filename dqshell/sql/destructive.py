@@ -30,7 +30,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
     target = affected(statement)
     if target is None:
         return
-    question = f"this {_effect(statement, target)} {target.name!r}"
+    question = f"This {_effect(statement, target)} {target.name!r}"
     if target.kind == "table":
         rows = _rows_in_words(session, target)
         if not rows:

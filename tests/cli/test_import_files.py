@@ -133,7 +133,7 @@ def test_a_byte_of_another_encoding_far_down_is_rejected_with_its_line(into: Int
     done = into.run(data, "-H")
     assert done.code == 1
     assert "error: line 100002: the byte 0xe9 is not valid UTF-8" in done.stderr
-    assert "To leave out line 100002 as well, use --skip 100001." in done.stderr
+    assert "To leave out line 100002 instead, use --skip 100001." in done.stderr
     assert into.sql("SELECT count(*) FROM t") == "100000\n"
     assert into.run(data, "-H", "--skip", "100001").code == 0
     assert into.sql("SELECT b FROM t WHERE a > 1") == "'y'\n"
@@ -564,7 +564,7 @@ def test_a_number_that_sqlite_would_write_in_another_way_stays_a_text(into: Into
 def test_what_is_to_be_skipped_counts_the_header_once(into: Into) -> None:
     data = "a,b\n1,x\n2,y\n3\n4,z\n"
     done = into.run(data)
-    assert done.stderr == Facts("hint: To resume", "--skip 3", "line 4 as well, use --skip 4")
+    assert done.stderr == Facts("hint: Correct line 4", "--skip 3", "line 4 instead, use --skip 4")
     assert into.run(data, "--skip", "4").code == 0
     assert into.sql("SELECT a FROM t") == "1\n2\n4\n"
 

@@ -60,7 +60,7 @@ GUESSES = {
     "move-leader 2": "transfer 2",
     "alarm list": "health",
     "--cacert ca.pem nodes": "--ca ca.pem nodes",
-    "--command-timeout 5s nodes": "--timeout 5 nodes",
+    "--command-timeout 5s nodes": "--timeout 5s nodes",
     # patronictl
     "switchover --leader a.invalid:1 --candidate b.invalid:1": "transfer --expect-leader a.invalid:1 b.invalid:1",
     "failover --force": "transfer",

@@ -204,6 +204,18 @@ def test_a_format_may_be_spelled_as_in_other_tools(option, run):
     assert len(json.loads(run(f"nodes {option}").stdout)) == 3
 
 
+def test_seconds_may_have_a_unit(run):
+    shown = run("config --wait 2m --timeout 1.5s").stdout
+    assert ("|wait|120|" in shown, "|timeout|1.5|" in shown) == (True, True)
+    assert run("config --wait 500ms").code == 2
+
+
+def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run):
+    assert run("backup copy.db").code == 0
+    [name] = re.findall(r"name it as (\S+)", run("copy.db 'SELECT title FROM books'", DQSHELL_CREATE="").stderr)
+    assert run(f"{name} 'SELECT title FROM books'").stdout == "Emma\n"
+
+
 def test_the_option_of_psql_makes_one_transaction(run):
     assert run("-1 'DELETE FROM books; SELECT nope'").code == 1
     assert run("export books").stdout == "1|Emma\n"

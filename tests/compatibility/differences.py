@@ -55,6 +55,10 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "`archive` failed for a file of arguments that a user had shortened.",
+        {"c5949ce": "test_no_file_is_replaced_by_a_bad_one"},
+    ),
+    Difference(
         "`health` gave steps for both of two clusters, and offered to remove a node during its reboot.",
         {
             "c5949ce": """test_of_two_clusters_both_are_saved_and_the_recovered_one_is_kept

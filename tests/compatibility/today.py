@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Generator, Sequence
 from pathlib import Path
@@ -51,7 +52,6 @@ def _details(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monke
     from tests.cli import program
 
     log = tmp_path_factory.mktemp("details") / "log"
-    log.touch()
 
     def logged(words: Sequence[str]) -> Sequence[str]:
         changes_members = {"add", "assign", "drain", "remove", "rolling-restart", "undrain"}.intersection(words)
@@ -60,7 +60,7 @@ def _details(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monke
     command = program.command
     monkeypatch.setattr(program, "command", lambda *words, **more: command(*logged(words), **more))
     monkeypatch.setattr(program, "run", lambda words, environment: run(logged(words), environment), raising=False)
-    return lambda: re.findall(r"detail: (?!asked).*", log.read_text("utf-8"))
+    return lambda: re.findall(r"detail: (?!asked).*", log.read_text("utf-8")) if os.path.exists(log) else []
 
 
 @pytest.fixture(autouse=True)

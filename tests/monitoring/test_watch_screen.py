@@ -39,7 +39,7 @@ def test_the_screen_shows_nodes_latencies_leaders_and_events() -> None:
     assert lines[0].startswith("the title ")
     assert lines[1] == "degraded: better"
     assert lines[4].split() == ["1", "n1.invalid:9001", "voter", "0.20", "▂▂▂"]
-    assert lines[5].split() == ["2", "n2.invalid:9001", "voter", "8.00", "▁▁█"]
+    assert lines[5].split() == ["2", "n2.invalid:9001", "leader", "8.00", "▁▁█"]
     assert lines[6].split()[:5] == ["3", "n3.invalid:9001", "spare", "lost", "█××"]
     assert lines[6].endswith("no answer\\x1b[2J within 1 s") or "\x1b" not in lines[6]
     assert lines[7].split() == ["leader", "1·2"]

@@ -153,10 +153,9 @@ def test_a_fourth_node(with_spare):
     desk.check("add", f"dqshell add {D} --id $id --role voter", "y")
 
 
-def test_a_rolling_restart(with_spare, tmp_path, free_port):
+def test_a_rolling_restart(with_spare, tmp_path):
     script = tmp_path / "restart"
-    number = f"$((${{NODE##*:}} - {free_port - 1}))"
-    script.write_text(f"#!/bin/sh\ndqshell -q sandbox stop {number}; dqshell -q sandbox start {number}\n")
+    script.write_text("#!/bin/sh\ndqshell sandbox stop $NODE; dqshell sandbox start $NODE\n")
     script.chmod(0o755)
     with_spare.check("rolling-restart", "dqshell rolling-restart --exec ./restart --stable 0", "y")
 

@@ -102,14 +102,14 @@ def question(sql: str, session: Session, confirm: str = "on") -> str:
 
 
 def test_the_question_says_how_many_rows(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert question("DELETE FROM users", session) == "this empties 'users', 3 rows"
+    assert question("DELETE FROM users", session) == "This empties 'users', 3 rows"
     assert question("UPDATE users SET a = 1", session) == Facts("changes every row", "'users'", "3 rows")
-    assert question("DROP TABLE users", session) == "this drops the table 'users', 3 rows"
+    assert question("DROP TABLE users", session) == "This drops the table 'users', 3 rows"
     assert question('ALTER TABLE users DROP "a"', session) == Facts("drops the column 'a'", "'users'", "3 rows")
     assert question("REPLACE INTO users SELECT * FROM empty", session) == Facts("may overwrite", "'users'", "3 rows")
-    assert question("DROP INDEX i", session) == "this drops the index 'i'"
+    assert question("DROP INDEX i", session) == "This drops the index 'i'"
     monkeypatch.setattr(destructive, "_MAX_COUNTED_ROWS", 2)
-    assert question("DELETE FROM users", session) == "this empties 'users', more than 2 rows"
+    assert question("DELETE FROM users", session) == "This empties 'users', more than 2 rows"
 
 
 def test_nothing_is_asked_where_nothing_can_be_lost(session: Session) -> None:

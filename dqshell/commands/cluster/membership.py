@@ -250,7 +250,7 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:
 @click.argument("node", type=Kind("NODE"))
 @show_options
 def describe(call: Call, node: str) -> None:
-    """Show the failure domain and the weight of NODE.
+    """Show the failure domain and the weight of NODE. Only the node's own program can set the failure domain.
 
     Examples:
       dqshell describe 10.0.0.4:9001

@@ -415,4 +415,4 @@ def _report_file(console: Console, path: str, size: int, settings: Settings) -> 
             set_mark(path, HEADERLESS)
     if settings.mode == "tsv":
         set_mark(path, EXACT)
-    console.notice(notice)
+    console.conclude(notice)

@@ -180,8 +180,6 @@ def with_our_meanings(words: Sequence[str]) -> list[str]:
             words[place] = "-e"
         elif flag == "-f" and value.endswith(".sql"):
             words[place] = "--read"
-        elif flag in ("--timeout", "--wait") and re.fullmatch(r"[\d.]+s", value):
-            words[place + 1] = value.removesuffix("s")
         elif flag == "-F" and value == ",":
             words[place : place + 2] = ["-f", "csv"]
     if (stop_at := _place(words, ("-v", "--set"), r"ON_ERROR_STOP=(1|on)")) is not None:  # dqshell stops by default

@@ -7,7 +7,7 @@ import os
 import click
 
 from ...cluster.status.target import Target
-from ...config.sandbox import default_directory
+from ...config.sandbox import default_directory, sandbox_command
 from ...config.schema import number
 from ...driver import role_name
 from ...errors import InterfaceError, Refused
@@ -193,8 +193,13 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> R
 
 def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> Result:
     """Call the sandbox's method `name` for a node."""
+    if ":" in number and number in (addresses := _open_sandbox(call, directory).addresses):
+        number = str(addresses.index(number) + 1)
     if not number.isdecimal():
-        raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
+        status = ".status" if call.at_prompt else sandbox_command("status", _home(call, directory))
+        raise InterfaceError(
+            f"{number!r} is not the number of a node, nor its address", advice=f"To list them: {status}"
+        )
     sandbox = _open_sandbox(call, directory)
     if name in ("start", "wipe") and directories.is_of_caller(sandbox.directory) and os.stat(sandbox.directory).st_uid:
         raise Refused(

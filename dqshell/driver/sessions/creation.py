@@ -14,6 +14,7 @@ connection is "bare", and statements are handled like this:
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Sequence
 from contextlib import closing
 from typing import TYPE_CHECKING, Protocol
@@ -146,6 +147,8 @@ class Creation:
             advice = self._names() or f"{_NO_LIST} A CREATE statement would create this one."
             if reason and creates(statement):
                 advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
+            elif os.path.isfile(self._database):
+                advice = f"To read the file of that name, name it as ./{self._database} instead."
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
         self._check_name()
         self._announce()

@@ -240,7 +240,9 @@ class Loading:
         elif done:
             advice = f"To resume, run the import with --skip {done}."
         if self.bulk is not None and self.bulk.stopped_at is not None:
-            advice += f" To leave out line {self.bulk.stopped_at.line} as well, use --skip {done + 1}."
+            line = self.bulk.stopped_at.line
+            advice = f"Correct line {line} first. {advice}".rstrip()
+            advice += f" To leave out line {line} instead, use --skip {done + 1}."
         return advice.lstrip()
 
 

@@ -141,7 +141,7 @@ class Import:
             summary += f", {self._rejected:,} rejected"
         if self._rejected > _MAX_SHOWN_RECORDS and not self._plan.reject:
             summary += " (--reject FILE saves all of them, with reasons)"
-        tell = self._console.caveat if self._rejected else self._console.notice
+        tell = self._console.caveat if self._rejected else self._console.conclude
         tell(summary)
 
     def _report_oddities(self, rows: RowMaker) -> None:
