@@ -110,7 +110,9 @@ class Examination:
 
     def brief_remarks(self) -> Iterator[tuple[str, str]]:
         """The remarks for a terminal. The optional tests share a line, which only a green cluster needs."""
-        yield from ((label, text) for label, text in self.remarks() if text not in _IN_BRIEF)
+        for label, text in self.remarks():
+            if text not in _IN_BRIEF:
+                yield label, text.replace("does not answer: cannot connect:", "does not answer:")
         optional = [_IN_BRIEF[text] for text in self.tests_not_made if text in _IN_BRIEF]
         if optional and not self.health.problems:
             yield "not checked", ", ".join(optional)

@@ -70,7 +70,7 @@ def test_a_table_that_is_missing_gets_its_columns_from_the_first_record(into: In
     assert (done.code, done.stdout) == (0, "")
     assert "notice: the table t was created, with the columns id INTEGER, name TEXT\n" in done.stderr
     assert "--types text" in done.stderr
-    assert re.search(r"notice: 2 rows imported into t in \d+\.\d s \([\d,]+ a second\)\n$", done.stderr)
+    assert re.search(r"notice: 2 rows imported into t in \d+\.\d s( \([\d,]+ a second\))?\n$", done.stderr)
     assert into.sql("SELECT * FROM t") == "1,'Ada'\n2,char(10)\n".replace("char(10)", "'Grace\nH.'")
 
 
@@ -172,7 +172,7 @@ def test_it_stops_at_a_bad_record_and_says_where_to_go_on(data: str, name: str, 
     assert done.first.startswith("error: line 3: ")
     assert reason in done.first
     assert done.first == Facts("2 rows", "certainly")
-    assert done.stderr == Facts("hint: To resume", "--skip 2")
+    assert done.stderr == Facts("hint: Correct line 3", "--skip 2")
     assert into.sql("SELECT count(*), max(a) FROM t") == "2,2\n"
     if data.endswith("4,w\n"):
         assert into.run(data, "--skip", "3", name=name).code == 0

@@ -78,7 +78,7 @@ def test_an_installation_that_sudo_does_not_find_is_named_by_its_path(monkeypatc
 
 
 def test_the_correction_of_a_command_line_has_sudo() -> None:
-    assert "Type: sudo " in within("nodes", "--json", "-s", NOBODY, SUDO_COMMAND=TYPED).stderr
+    assert "Type: sudo " in within("nodes", "--tsv", "-s", NOBODY, SUDO_COMMAND=TYPED).stderr
 
 
 def test_an_anonymous_report_has_no_variables(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,6 +110,7 @@ WRITERS = [
     Use("backup file", "backup d {}", "out.db.gz"),
     Use("backup file", "backup d {} --directory data", "out.db.gz"),
     Use("export --output", "export d t -o {}", "out.csv"),
+    Use("export file", "export d t {}", "out.csv"),
     Use("export --output", "export d t -o {}", "out.csv.gz"),
     Use("export --output", "export d t -o {}", "out.xlsx"),
     Use(".backup", "d '.backup {}'", "out.db"),

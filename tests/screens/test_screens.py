@@ -19,6 +19,8 @@ from tests.on_path import with_dqshell
 from tests.screen import Screen
 from tests.test_readme import wait_for_prompt
 
+pytestmark = pytest.mark.timing  # a plan prefers the nodes that answer quickly
+
 HERE = Path(__file__).parent
 COLUMNS = 80
 A, B, C, D = SHOWN = [f"127.0.0.1:{port}" for port in range(19001, 19005)]  # as long as the real ones

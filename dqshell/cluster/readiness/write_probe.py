@@ -72,7 +72,7 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
     except DatabaseError as error:
         raise Refused(
             f"not done: {not_proven}: the test write has failed: {error.reason}",
-            advice=f"Start {stopped} if you can, and check the disks of the others. --no-proof does it anyway.",
+            advice=f"Start {stopped} if you can, and check the disks of the others. --force does it anyway.",
         ) from None
 
 

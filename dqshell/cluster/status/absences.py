@@ -21,8 +21,7 @@ def about_absence(node: Node, view: View, is_brief: bool) -> Finding:
     step = not_down or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
         step += f" If it is gone for good, {_how_to_remove(node, view)}"
-    cause = str(node.error).removeprefix("cannot connect: ") if is_brief else node.error
-    return about(node, f"{state}: {cause}", step, Fact.ABSENT)
+    return about(node, f"{state}: {node.error}", step, Fact.ABSENT)
 
 
 def briefly_about(absent: Absent, view: View) -> str:

@@ -422,7 +422,11 @@ def test_a_write_waits_no_longer_than_the_busy_timeout(sim):
     session.limits.busy = 0.5
     sim.sqlite.execute("BEGIN IMMEDIATE")
     error = failure(session, INSERT)
-    assert (type(error), error.outcome, error.advice) == (errors.Busy, Outcome.NOT_APPLIED, errors.Busy.advice)
+    assert (type(error), error.outcome, error.advice) == (
+        errors.Busy,
+        Outcome.NOT_APPLIED,
+        Facts("Another connection", "--busy-timeout", "transfer"),
+    )
     assert 0.4 <= sim.clock.elapsed <= 0.5
     assert (session.transaction.is_open, session.transaction.only_reads) == (True, True)
 
@@ -445,7 +449,7 @@ def test_a_lost_connection_is_blamed_no_more_after_a_write_has_succeeded(sim):
     session.run("RELEASE a")
     assert failure(session, INSERT).advice == Facts(N1)
     session.run(INSERT)
-    assert failure(session, OTHER_INSERT).advice == errors.Busy.advice
+    assert failure(session, OTHER_INSERT).advice == Facts("Another connection", "--busy-timeout", "transfer")
 
 
 def test_a_transaction_with_an_old_snapshot_does_not_wait(sim):
