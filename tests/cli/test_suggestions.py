@@ -263,8 +263,7 @@ def test_a_node_goes_out_of_service_and_comes_back(fresh_cluster, database):
 @pytest.mark.parametrize("guess", ["completion", "completion bash"])
 def test_tab_is_set_up(guess, user, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/bash")
-    done = user.types(guess)
-    line = done.stdout or done.stderr.rpartition(":\n")[2]
+    line = user.types(guess).stderr.rpartition(":\n")[2]
     script = f'dqshell() {{ "$0" -m dqshell; }}\n{line}complete -p dqshell'
     subprocess.run(["bash", "-c", script, sys.executable], env=surroundings(), check=True, timeout=LIMIT)
 
