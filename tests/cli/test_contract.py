@@ -190,7 +190,7 @@ def test_a_dash_is_never_the_name_of_a_file(name: str) -> None:
         assert (done.code, param.type.refusal in done.stderr) == (2, True), done
 
 
-STREAMS = {("import", "file"), ("export", "output"), ("sql", "read")}  # those of the next test
+STREAMS = {("import", "file"), ("export", "output"), ("export", "file"), ("sql", "read")}  # those of the next test
 STREAMS |= {("backup", "file"), ("restore", "file")}  # see tests/backups/test_links_and_pipes.py
 
 
@@ -198,6 +198,7 @@ def test_a_dash_is_standard_input_or_output(cluster: Sandbox, database: str) -> 
     servers = "-s", cluster.addresses[0]
     assert within(*servers, "import", database, "-", "--table", "t", "-H", stdin="n\none\n").code == 0
     assert within(*servers, "export", database, "t", "-o", "-").stdout == "one\n"
+    assert within(*servers, "export", database, "t", "-").stdout == "one\n"
     assert within(*servers, database, "--read", "-", "-e", "SELECT 2", stdin="SELECT 1;").stdout == "1\n2\n"
     assert "only for results" in within(*servers, "leader", DQSHELL_TRACE="-").stderr
     assert not Path("-").exists()

@@ -208,7 +208,7 @@ def test_a_node_that_kept_its_vote_has_caught_up_when_undrain_says_so(fresh_clus
         stop.set()
         writer.join()
     assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), done
-    assert done.stderr == Facts("notice", node, "test write")
+    assert done.stderr == Facts(node, "test write")
     assert held >= before >= 1500
     with Session(cluster.addresses, DATABASE) as session:
         assert session.run("SELECT name FROM sqlite_master").fetchall() == [("t",)], "nothing is left behind"

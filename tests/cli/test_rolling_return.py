@@ -88,7 +88,7 @@ def test_a_command_that_fails_is_never_hidden_and_a_person_can_stop_it(site, mon
     failing = site.command.replace("exit 255", "exit 3")
     questions = []
 
-    def answer(_, question):
+    def answer(_, question, _plan=()):
         questions.append(question)
         if len(questions) > 1:
             raise Refused("cancelled")

@@ -54,7 +54,7 @@ def test_it_says_that_the_node_still_runs_and_a_slow_shutdown_succeeds(site, mon
 
 @pytest.mark.parametrize(("answer", "commands"), [("yes", 2), ("no", 1), ("yes, after the restart", 1)])
 def test_a_person_decides_whether_the_command_is_repeated(site, monkeypatch, answer, commands):
-    def confirm(_, question):
+    def confirm(_, question, _plan=()):
         if "runs again" in question and answer == "no":
             raise Refused("cancelled")
         if "runs again" in question and answer != "yes":

@@ -362,7 +362,7 @@ def export(
 
 def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
     """Whether the last argument of an export is its file. `has_source`: an option names the table or the query."""
-    if not (words and exporting.is_file_name(words[-1])):
+    if not words or not (words[-1] == "-" or exporting.is_file_name(words[-1])):
         return False
     without_database = 1 if has_source else 2
     return len(words) > without_database or (len(words) == without_database and not is_database(call, words[0]))
