@@ -65,6 +65,10 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(summary)
     config.pluginmanager.register(sampling)
     config.addinivalue_line("markers", "mixed: chooses the releases of its nodes itself")
+    # A deprecation in a later Python or library is work for the maintainers, and must not fail a newcomer's first run.
+    if os.environ.get("DQSHELL_TEST_DEPRECATIONS") != "error":
+        for category in "DeprecationWarning", "PendingDeprecationWarning", "FutureWarning":
+            config.addinivalue_line("filterwarnings", f"ignore::{category}")
     # Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests.
     if config.getoption("hypothesis_profile") != "new":
         providers.is_local_module_file = lambda path: False

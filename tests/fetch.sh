@@ -92,13 +92,13 @@ from_conda_forge() {
     return 1
 }
 
-# portable_python: prints the path of conda-forge's oldest Python that we support. It is built for old systems, so
+# portable_python VERSION: prints the path of conda-forge's build of that Python. It is built for old systems, so
 # it lacks some functions, and it has a newer SQLite and OpenSSL of its own.
 portable_python() {
-    if from_conda_forge python python python=3.10; then
+    if from_conda_forge "python$1" python "python=$1"; then
         echo "$prefix/bin/python"
     else
-        not_run "the tests with conda-forge's Python"
+        not_run "the tests with conda-forge's Python $1"
         return 1
     fi
 }

@@ -60,6 +60,19 @@ def test_only_the_tests_of_timing_get_a_second_try_and_only_in_ci(tmp_path, fail
     assert (done.returncode, done.stdout.count("run")) == (code, runs), done
 
 
+@pytest.mark.parametrize(
+    ("category", "deprecations", "code"),
+    [("DeprecationWarning", "", 0), ("DeprecationWarning", "error", 1), ("ResourceWarning", "", 1)],
+)
+def test_a_deprecation_fails_only_in_ci(tmp_path, category, deprecations, code):
+    (tmp_path / "test_it.py").write_text(f"import warnings\ndef test_it(): warnings.warn('old', {category})\n")
+    words = [sys.executable, "-m", "pytest", "-c", ROOT / "pyproject.toml", "--rootdir=.", "-p", "tests.conftest", "."]
+    variables = surroundings(DQSHELL_TEST_DEPRECATIONS=deprecations, DQSHELL_TEST_SUMMARY="")
+    done = subprocess.run(words, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done
+    assert ("1 failed" if code else "1 passed") in done.stdout
+
+
 def test_the_costliest_tests_are_left_out_but_no_file_and_no_scene_of_the_readme():
     seconds = {
         "a.py::cheap": [0.1] * 10,

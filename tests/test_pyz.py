@@ -30,7 +30,7 @@ def pythons() -> list[str]:
     return found.stdout.split()
 
 
-@pytest.fixture(params=["3.10", "3.11", "3.12", "3.13", "3.14"])
+@pytest.fixture(params=["3.10", "3.11", "3.12", "3.13", "3.14", "3.15"])
 def python(request: pytest.FixtureRequest) -> str:
     """Each of these versions, if it is there."""
     found = next((one for one in pythons() if str(request.param) in one), None)
@@ -76,6 +76,11 @@ def test_it_recovers_a_cluster(python: str, archive: Path, tmp_path: Path) -> No
     (home / "cluster.yaml").write_text("- Address: n1.invalid:9001\n  ID: 1\n  Role: 0\n")
     assert "n1.invalid:9001, voter; stopped" in run(python, archive, "inspect", str(home))
     assert "1. Start n1.invalid:9001." in run(python, archive, "recover", str(home), "--keep", "1", "--yes")
+
+
+def test_each_python_runs_bytecode(python: str, archive: Path) -> None:
+    done = subprocess.run([python, "-ISv", archive, "errors", "5"], capture_output=True, text=True, check=True)
+    assert "/dqshell/start.pyc" in done.stderr
 
 
 def test_it_has_a_prompt(python: str, archive: Path, cluster: Sandbox, tmp_path: Path) -> None:

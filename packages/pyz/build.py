@@ -3,7 +3,7 @@
     python packages/pyz/build.py FILE PYTHON...
 
 The dependencies are those of the environment that this runs in, without their parts in C: each of them does without.
-Each PYTHON compiles all for its own version. The same sources make the same file.
+Each PYTHON, and the one that runs this, compiles all for its own version. The same sources make the same file.
 """
 
 from __future__ import annotations
@@ -65,6 +65,8 @@ def compile_sources(sources: Path, target: Path, python: str) -> None:
     """All modules, compiled by that Python, in a folder that is called like its version."""
     version = subprocess.check_output([python, "-c", "import sys; print('%d.%d' % sys.version_info[:2])"], text=True)
     folder = target / version.strip()
+    if folder.exists():
+        return
     shutil.copytree(sources, folder, ignore=shutil.ignore_patterns("*.dist-info"))
     words = ["-m", "compileall", "-q", "-b", "--invalidation-mode", "unchecked-hash", "-s", str(folder), str(folder)]
     subprocess.run([python, "-I", *words], check=True)
@@ -91,7 +93,7 @@ def main(file: str, *pythons: str) -> None:
         copy_sources(sources)
         shutil.copytree(sources, whole)
         shutil.copyfile(Path(__file__).with_name("run.py"), whole / "__main__.py")
-        for python in pythons:
+        for python in (*pythons, sys.executable):
             compile_sources(sources, whole, python)
         pack(whole, Path(file))
 

@@ -100,7 +100,9 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     print(f"{release}: what it stored and printed", flush=True)
     failed = run_and_show(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
     print(f"{release}: its own tests, and the examples of its manual", flush=True)
-    return failed | run_and_show(release, tree, tests, ["-p", f"tests.{HERE.name}.today", *options], variables)
+    # The tests of a release cannot know what a later Python deprecates.
+    own_options = ["-p", f"tests.{HERE.name}.today", "-W", "ignore::DeprecationWarning", *options]
+    return failed | run_and_show(release, tree, tests, own_options, variables)
 
 
 def run_and_show(release: str, root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:

@@ -42,7 +42,7 @@ class Finding(NamedTuple):
 
 
 # The oldest and the newest Python that we test with.
-_OLDEST_PYTHON, _NEWEST_PYTHON = (3, 10), (3, 14)
+_OLDEST_PYTHON, _NEWEST_PYTHON = (3, 10), (3, 15)
 
 
 @click.command(cls=Command)
@@ -89,7 +89,7 @@ def _check_python(call: Call) -> Finding:
     description = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
     if _OLDEST_PYTHON <= sys.version_info[:2] <= _NEWEST_PYTHON:
         return Finding(OK, description)
-    return Finding(WARNING, description, "dqshell is tested with Python 3.10 to 3.14.")
+    return Finding(WARNING, description, "dqshell is tested with Python 3.10 to 3.15.")
 
 
 def _check_terminal(call: Call) -> Finding:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby
-from os.path import commonprefix
 from textwrap import wrap
 from time import localtime, strftime
 
@@ -76,8 +75,13 @@ def abridged(statements: Sequence[str]) -> list[str]:
 def _abridge(text: str, others: Sequence[str]) -> str:
     kept = {*range(_HEAD_CHARACTERS), *range(len(text) - _TAIL_CHARACTERS, len(text))}
     for other in others:
-        place = len(commonprefix([text, other]))  # noqa: RUF071  these are no paths
+        place = _first_difference(text, other)
         kept.update(range(max(place - _CONTEXT_CHARACTERS, 0), min(place + _CONTEXT_CHARACTERS, len(text))))
     # Neighbouring positions have the same distance from their number in the list.
     runs = groupby(enumerate(sorted(kept)), lambda pair: pair[1] - pair[0])
     return " ... ".join("".join(text[position] for _, position in run) for _, run in runs)
+
+
+def _first_difference(text: str, other: str) -> int:
+    shorter = min(len(text), len(other))
+    return next((place for place in range(shorter) if text[place] != other[place]), shorter)
