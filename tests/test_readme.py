@@ -11,6 +11,7 @@ from __future__ import annotations
 import difflib
 import re
 import subprocess
+import sys
 from itertools import permutations
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -189,6 +190,15 @@ def test_examples_of_the_library_run(cluster: Sandbox, database: str, capsys: py
     shown = capsys.readouterr().out
     assert "Solaris 1961\n" in shown
     assert "UNIQUE constraint failed: books.id\n" in shown
+
+
+def test_the_python_of_the_readme_runs(cluster: Sandbox, database: str) -> None:
+    [program] = re.findall(r"^```python\n(.*?)^```$", README.read_text("utf-8"), re.MULTILINE | re.DOTALL)
+    program = program.replace('"library"', repr(database))
+    for told, real in zip(("10.0.0.1:9001", "10.0.0.2:9001"), cluster.addresses, strict=False):
+        program = program.replace(told, real)
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (0, "[('Ada',)]\n"), done.stderr
 
 
 def headings(page: Path) -> set[str]:
