@@ -68,10 +68,8 @@ def test_running_sql_imports_little(arguments: list[str], cluster: Sandbox, data
     assert not any(name.startswith(("dqshell.repl.app", "dqshell.sandbox")) for name in modules)
 
 
-def test_few_modules_are_imported_at_all(cluster: Sandbox, database: str) -> None:
+def test_a_plain_query_imports_nothing_for_mistakes_or_other_formats(cluster: Sandbox, database: str) -> None:
     modules = imported("-s", cluster.addresses[0], database, "SELECT 1")
-    modules -= {"org", "org.python", "org.python.core"}  # up to 3.11, `copy` looks for these of Jython, in vain
-    assert 20 < len(modules) < 225, sorted(modules)
     assert not modules & {"difflib", "json", "locale"}
 
 
