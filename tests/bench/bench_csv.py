@@ -63,9 +63,15 @@ def main() -> None:
             "Go shell": big.go_shell(address, big.SELECT),
         }
         ours = big.dqshell(address, "-f", "csv", big.SELECT)
+        only_start = big.dqshell(address, "-f", "csv", "SELECT 1")
         for other, count in RUNS.items():
             print(f"{rows:,} rows, {count} runs in turn, medians")
-            _report(big.in_turn(count, {other: commands[other], "dqshell csv": ours}))
+            runs = big.in_turn(count, {other: commands[other], "dqshell csv": ours, "start": only_start})
+            starts = runs.pop("start")
+            _report(runs)
+            if other == "drain only":
+                streaming = [run.wall - start.wall for run, start in zip(runs["dqshell csv"], starts, strict=True)]
+                print(f"without its start: ratio {big.ratio(streaming, [run.wall for run in runs[other]]):.2f}")
 
 
 def _report(runs: dict[str, list[big.Run]]) -> None:

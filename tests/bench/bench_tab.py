@@ -1,6 +1,6 @@
 """From Tab to the completed word, in a real bash, on a cluster that is up. Milliseconds.
 
-Run it by `./dev bench tab`. Each kind of word in turn, and with them a bare Python, which is the least that it can be.
+Run it by `./dev bench tab`. Each kind of word in turn, and with them a dry run of the command that is completed.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ ROUNDS = 25
 READY = "READY "
 
 
-def bare() -> float:
+def dry_run(variables: dict[str, str]) -> float:
     begun = time.perf_counter()
-    subprocess.run([sys.executable, "-c", "pass"], check=True)
+    subprocess.run(["dqshell", "transfer", "--dry-run"], env=variables, check=True, capture_output=True)
     return (time.perf_counter() - begun) * 1000
 
 
@@ -64,30 +64,29 @@ def main() -> None:
             "a format": ("dqshell nodes -f markd", "own "),
             "a node": (f"dqshell transfer {address}", " "),
         }
-        bash = Bash(
-            {
-                **os.environ,
-                "HOME": home,
-                "TERM": "dumb",  # so that nothing but the text is shown
-                "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
-                "DQSHELL_SERVERS": ",".join(sandbox.addresses),
-                "DQSHELL_CONFIG": "",
-            }
-        )
+        variables = {
+            **os.environ,
+            "HOME": home,
+            "TERM": "dumb",  # so that nothing but the text is shown
+            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "DQSHELL_SERVERS": ",".join(sandbox.addresses),
+            "DQSHELL_CONFIG": "",
+        }
+        bash = Bash(variables)
         try:
             times: dict[str, list[float]] = {name: [] for name in words}
-            pythons: list[float] = []
+            dry_runs: list[float] = []
             for _ in range(ROUNDS + 1):
-                pythons.append(bare())
+                dry_runs.append(dry_run(variables))
                 for name, (typed, added) in words.items():
                     times[name].append(bash.tab(typed, added))
         finally:
             bash.close()
-    print(f"{'a bare Python':13} median {statistics.median(pythons[1:]):6.1f}, worst {max(pythons[1:]):6.1f}")
+    print(f"{'the dry run':13} median {statistics.median(dry_runs[1:]):6.1f}, worst {max(dry_runs[1:]):6.1f}")
     for name, taken in times.items():
         print(f"{name:13} median {statistics.median(taken[1:]):6.1f}, worst {max(taken[1:]):6.1f}")
     slowest = max(statistics.median(taken[1:]) for taken in times.values())
-    print(f"the slowest takes {slowest / statistics.median(pythons[1:]):.1f} times the start of Python")
+    print(f"the slowest takes {slowest / statistics.median(dry_runs[1:]):.2f} times as long as the dry run")
 
 
 if __name__ == "__main__":

@@ -20,9 +20,10 @@ _RESTORES = ("wide", "narrow", "many", "index")
 # The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
 # for noise. It shows when the program gets slower, but does not claim that it is fast.
 GOALS = {
-    # A bare client, and the start of Python. Both are ceilings, which mostly limit what is imported.
+    # A bare client. This is a ceiling, which mostly limits what is imported.
     "start": [("dqshell ", "ratio", "<=", 3.3 * NOISE)],
-    "tab": [("the slowest", "takes", "<=", 7 * NOISE)],
+    # A dry run of the same command. Tab loads that command and asks the nodes, too, and must do no more than that.
+    "tab": [("the slowest", "takes", "<=", 1 * NOISE)],
     # A bare prompt. Loading prompt-toolkit must remain most of the wait.
     "first_prompt": [("the first prompt", "ratio", "<=", 1.5)],
     # A bare prompt. This is a ceiling for what colours and completion add.
@@ -39,8 +40,9 @@ GOALS = {
     ],
     # A bare client that sends each INSERT alone. The limit fails if they no longer travel together.
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
-    # A client that only receives the rows. Formatting must keep up with the node.
-    "csv": [("dqshell / drain only", "", "<=", 1.2)],
+    # A client that only receives the rows. Formatting must keep up with the node. Our start does not count, because its
+    # share depends on the node's speed, and it has a limit of its own.
+    "csv": [("without its start", "ratio", "<=", 1 * NOISE)],
     # Python's sqlite3 and csv. A script of one's own must not be faster.
     "export": [(f"{table},", "ratio", "<=", 1) for table in ("big", "short")],
     "round_trips": [
