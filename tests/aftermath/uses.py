@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from tests.commands.examples import EXAMPLES
+
 from .programs import READ, WRITE
 from .shop import DATABASE
 
 MB = 1_000_000
 
 # These commands talk to no node of a cluster: they work on files, or on the processes of a sandbox.
-WITHOUT_NODES = {"archive", "config", "errors", "history", "inspect", "profiles", "recover", "sandbox"}
+WITHOUT_NODES = {"archive", "config", "errors", "history", "inspect", "recover", "sandbox"}
+WITHOUT_NODES |= {example.name for example in EXAMPLES if not example.takes("--servers")}
 
 
 @dataclass(frozen=True)
@@ -56,24 +59,23 @@ _NEARLY_FULL = f"sql -e '{WRITE}; {WRITE} WHERE id > 1600; {WRITE} WHERE id > 16
 _DELETE_MAP = "kube delete configmap map1 -n default --yes"
 
 USES = {
+    **{
+        example.name.replace(" ", "-"): Use(example.line("{follower}", DATABASE) + (" --yes" if example.asks else ""))
+        for example in EXAMPLES
+        if example.takes("--servers")
+    },
     "health": Use("health", codes=(0, 6)),
     "health-write": Use(f"health --write {DATABASE}", codes=(0, 6)),
     "health-prove": Use("health --prove --yes", codes=(0, 6)),
-    "nodes": Use("nodes"),
-    "leader": Use("leader"),
-    "describe": Use("describe {follower}"),
-    "report": Use("report"),
     "doctor": Use("doctor"),
     "plan": Use("plan drain {leader}"),
     "drain": Use("drain {leader} --yes"),
     "undrain": Use("undrain {follower} --yes", before="drain {follower} --yes --no-proof"),
     # The command restarts nothing, so the run ends when its node has been drained and waited for.
     "rolling-restart": Use(f"rolling-restart --yes --exec true --wait 3 --database {DATABASE}", codes=(124,)),
-    "transfer": Use("transfer {follower} --yes"),
     "add": Use("add {follower} --id {id} --role voter --yes", before="remove {follower} --yes --force --no-proof"),
     "remove": Use("remove {follower} --yes --force"),
     "assign": Use("assign {follower} standby --yes --force"),
-    "weight": Use("weight {follower} 3"),
     "settle": Use("settle"),
     "sessions": Use(
         f"sessions {DATABASE} --expire 0 --yes", before=f"sql --exactly-once --yes -e '{WRITE} WHERE id = 1'"

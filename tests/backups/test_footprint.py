@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.commands.framework.catalog import COMMANDS, split
-from dqshell.commands.framework.footprint import FOOTPRINTS, Action
+from dqshell.commands.framework.catalog import COMMANDS, Action, split
 from dqshell.kube.writing import second_look
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check, client, shop
 from tests.aftermath.shop import DATABASE
 from tests.aftermath.uses import USES, WITHOUT_NODES, Use
 from tests.cli.program import ROOT, Finished, within
+from tests.commands.examples import FOOTPRINTS
 from tests.conftest import STEADY_LATENCY_MS, server_version
 from tests.driver.proxy import Wire, through
 from tests.facts import Facts
@@ -247,5 +247,5 @@ def test_the_manual_and_the_help_show_what_is_declared() -> None:
         if len(cells) == len(Action):
             actions = {action for action, cell in zip(Action, cells, strict=True) if cell.strip() == "yes"}
             shown |= dict.fromkeys(re.findall("`(.+?)`", names), actions)
-    assert shown == FOOTPRINTS
+    assert shown == FOOTPRINTS, "run ./dev man"
     assert "With --write, it may take the write lock and write." in " ".join(within("health", "-h").stdout.split())

@@ -17,6 +17,7 @@ from dqshell.kube.writing import second_look
 from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import within
+from tests.commands.examples import EXAMPLES
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.kube.conftest import Running
 from tests.kube.table import encode, key_of, thing
@@ -27,12 +28,8 @@ CHANGE = ["changed", "dry_run", "steps", "before", "after"]
 
 # These run in turn on one cluster. A line with "+" changes something, and has a dry run first if it can. One with "="
 # is also repeated, and then finds nothing to do. {1} to {3} are the voters, and {4} is a spare.
-TOUR = """
+_ON_A_HEALTHY_CLUSTER = """
   health
-  nodes
-  leader
-  describe {1}
-  report
   sql d 'SELECT * FROM t WHERE 0'
   size d
   compare d
@@ -61,7 +58,8 @@ TOUR = """
 = undrain {3}
 = add {4} --id {id}
   rolling-restart --dry-run
-= transfer {2}
+""".strip("\n").splitlines()
+_WITH_STOPPED_NODES = """
   sandbox status --dir {sandbox}
 = sandbox pause 4 --dir {sandbox}
 + sandbox resume 4 --dir {sandbox}
@@ -79,13 +77,18 @@ TOUR = """
 + recover {data} --undo
 + sandbox up --nodes 1 --port {port} --dir other
 + sandbox down --dir other
-  profiles
   config
   config check
   doctor
   errors
   errors 141
 """.strip("\n").splitlines()
+TOUR = [
+    *("  " + example.line("{1}") for example in EXAMPLES if not example.changes),
+    *_ON_A_HEALTHY_CLUSTER,
+    *("= " + example.line("{2}") for example in EXAMPLES if example.changes),
+    *_WITH_STOPPED_NODES,
+]
 
 
 def options_of(name: str) -> set[str]:
@@ -94,7 +97,8 @@ def options_of(name: str) -> set[str]:
 
 def test_the_tour_has_every_command() -> None:
     visited = {split(shlex.split(line[2:]))[0] for line in TOUR}
-    assert visited == COMMANDS.keys() - WITHOUT_RESULT - {"import"}  # its -f is the format of the input
+    # The -f of import is the format of the input.
+    assert visited == COMMANDS.keys() - WITHOUT_RESULT - {"import"}, "add it to tests/commands/examples.py"
 
 
 def fill(cluster: Sandbox) -> None:

@@ -6,15 +6,17 @@ import pytest
 
 from dqshell.commands.framework.dot_command import DotCommandSpec, named
 from dqshell.commands.prompt.catalog import COMMANDS
+from tests.commands.examples import EXAMPLES
 
 # As the releases themselves resolve them. Any part of what is in brackets may be left out. Only ever add to this.
 PROMISED = """
-    ad[d] as[sign] bac[kup] bai[l] ch[anges] cl[uster] com[pare] co[nnect] da[tabases] de[scribe] dr[ain] du[mp]
-    ec[ho] ed[it] eq[p] exc[el] ex[it] head[ers] heal[th] hel[p] im[port] in[dexes] la[st] le[ader] lo[g] m[ode]
-    model[s] no[des] nu[llvalue] on[ce] ou[tput] pa[rameter] pl[an] pr[int] que[ry-models] q[uit] rea[d] rec[onnect]
+    ad[d] as[sign] bac[kup] bai[l] ch[anges] cl[uster] com[pare] co[nnect] da[tabases] dr[ain] du[mp]
+    ec[ho] ed[it] eq[p] exc[el] ex[it] head[ers] heal[th] hel[p] im[port] in[dexes] la[st] lo[g] m[ode]
+    model[s] nu[llvalue] on[ce] ou[tput] pa[rameter] pl[an] pr[int] que[ry-models] q[uit] rea[d] rec[onnect]
     ref[erences] rem[ove] res[tore] ro[lling-restart] ru[n] sa[ve] sc[hema] sep[arator] set she[ll] sho[w] si[ze]
-    sy[stem] t[ables] timeo[ut] timer tr[ansfer] un[drain] us[e] wa[tch] we[ight] wi[dth]
+    sy[stem] t[ables] timeo[ut] timer un[drain] us[e] wa[tch] wi[dth]
 """
+PROMISED += " ".join(example.promised for example in EXAMPLES)
 IRREGULAR = {"h": "headers", "indices": "indexes"}
 
 
@@ -35,5 +37,5 @@ def test_abbreviations_keep_their_meaning_when_commands_are_added(has_more: bool
 
 
 def test_every_command_has_its_abbreviations_promised() -> None:
-    """Add a new command to PROMISED, and to _RELEASED in dot_command.py."""
+    """Those of a new command go into examples.py, or into PROMISED if only the prompt has it."""
     assert set(meanings().values()) == set(COMMANDS)

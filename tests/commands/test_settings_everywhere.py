@@ -1,7 +1,7 @@
 """Each setting that forbids or limits something holds in each command that it concerns, wherever it was set.
 
 The commands come from the catalog and their footprints, and the settings from the schema. A new one fails here until
-it has its line in LINES, or its check in CHECKS.
+it has its line in examples.py or LINES, or its check in CHECKS.
 """
 
 from __future__ import annotations
@@ -19,8 +19,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from dqshell.commands.framework import command_target
-from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.commands.framework.footprint import FOOTPRINTS, Action
+from dqshell.commands.framework.catalog import COMMANDS, Action
 from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
 from dqshell.config import settings
 from dqshell.config.schema import CLUSTER, Setting
@@ -31,6 +30,7 @@ from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import ROOT, Finished, within
 from tests.cli.test_contract import fill, options_of
+from tests.commands.examples import EXAMPLES, FOOTPRINTS
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory, running_sandbox
 from tests.limits import LIMIT
 
@@ -38,10 +38,6 @@ from tests.limits import LIMIT
 LINES = {
     "health": "health",
     "health --write": "health --write d",
-    "nodes": "nodes",
-    "leader": "leader",
-    "describe": "describe {leader}",
-    "report": "report",
     "size": "size d",
     "compare": "compare k8s",
     "export": "export d t",
@@ -63,8 +59,8 @@ LINES = {
     "kube delete": "kube delete configmap a -n shop --database k8s",
     "kube undelete": "kube undelete configmap a -n shop --database k8s",
     "kube restore": "kube restore k8s.db --database k8s",
-    "weight": "weight {leader} 0",
-    "transfer": "transfer",
+    **{example.name: example.line("{leader}", "{database}") for example in EXAMPLES if example.takes("--wait")},
+    "transfer": "transfer",  # without a node, so that the settings choose one
     "health --prove": "health --prove",
     "rolling-restart": "rolling-restart",
     "drain": "drain {leader} --force",

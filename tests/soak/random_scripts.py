@@ -5,6 +5,8 @@ from __future__ import annotations
 from itertools import count
 from typing import TYPE_CHECKING
 
+from tests.commands.examples import EXAMPLES
+
 if TYPE_CHECKING:
     from collections.abc import Callable
     from random import Random
@@ -33,11 +35,16 @@ _STEADY_VIEWS = [
 ]
 # Their output has times or the leader. They leave the cluster as it is.
 _UNSTEADY_VIEWS = [
-    ".show", ".last", ".size", ".cluster", ".leader", ".nodes", ".describe {node}", ".run", r"\s", r"\conninfo",
+    ".show", ".last", ".size", ".cluster", ".run", r"\s", r"\conninfo",
     ".plan transfer", ".transfer --dry-run", ".weight {node} 0", ".undrain {node} --dry-run",
     ".assign {node} voter --dry-run",
 ]
 # fmt: on
+_UNSTEADY_VIEWS += [
+    "." + example.line("{node}", DATABASES[0]) + (" --dry-run" if example.changes else "")
+    for example in EXAMPLES
+    if example.promised and not any(view.split()[0] == f".{example.name}" for view in _UNSTEADY_VIEWS)
+]
 
 LEFT_OUT = {
     "watch": "it never ends",

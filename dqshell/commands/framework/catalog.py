@@ -5,7 +5,8 @@ Everything else about a command stands beside its function, in click's decorator
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
+from enum import Enum
 from importlib import import_module
 from typing import NamedTuple
 
@@ -15,14 +16,52 @@ from .options import format_option, sql_options
 from .parsing import Command, options_of, peek
 
 
+class Action(Enum):
+    """What a command may do to a cluster, beyond reading."""
+
+    LOCK = "take the write lock"
+    WRITE = "write"
+    CREATE = "create a database"
+    WEIGHT = "change a weight"
+    ROLE = "change a role"  # or add or remove a member
+    LEADERSHIP = "move the leadership"
+    COPY = "make a node copy a database"
+
+
+_WRITING = {Action.LOCK, Action.WRITE}
+_HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # the lock lets a running write end first
+_CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
+_TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # a test write, if the voter is stopped
+_DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
+
+
 class CommandEntry(NamedTuple):
-    """A line of `dqshell --help`. `group` is its title there: what people want. The everyday ones come first."""
+    """A command, and its line in `dqshell --help`.
+
+    group     its title there: what people want. The everyday ones come first
+    short     its shortest abbreviation as a dot-command. Without one, the prompt does not get the command
+    may       its footprint. The help and the manual show it, and tests/backups/test_footprint.py fails on any request
+              that is not declared
+    may_with  the footprints that hold instead with certain options. A dry run only reads, unless it is named here
+    """
 
     group: str
     name: str
     module: str
     help: str
-    at_prompt: bool = False
+    short: str = ""
+    may: Collection[Action] = ()
+    may_with: Mapping[str, Collection[Action]] = {}
+
+    @property
+    def at_prompt(self) -> bool:
+        return bool(self.short)
+
+    @property
+    def footprints(self) -> dict[str, set[Action]]:
+        """The actions of each use that does more than read, such as "drain" or "health --write"."""
+        uses = {self.name: self.may} | {f"{self.name} {option}": may for option, may in self.may_with.items()}
+        return {use: set(actions) for use, actions in uses.items() if actions}
 
     def load(self) -> Command:
         function = self.name.rpartition(" ")[2].replace("-", "_")
@@ -33,40 +72,109 @@ class CommandEntry(NamedTuple):
 
 
 _ENTRIES = (
-    CommandEntry("Look", "health", "cluster.nodes", "check whether the cluster is healthy", at_prompt=True),
-    CommandEntry("Look", "nodes", "cluster.nodes", "list the nodes, including those that are down", at_prompt=True),
-    CommandEntry("Look", "leader", "cluster.nodes", "print the leader's address", at_prompt=True),
+    CommandEntry(
+        "Look",
+        "health",
+        "cluster.nodes",
+        "check whether the cluster is healthy",
+        short="heal",
+        may_with={"--write": _WRITING, "--prove": _HANDING_OVER},
+    ),
+    CommandEntry("Look", "nodes", "cluster.nodes", "list the nodes, including those that are down", short="no"),
+    CommandEntry("Look", "leader", "cluster.nodes", "print the leader's address", short="le"),
     CommandEntry("Look", "size", "data.size", "show what fills a database: tables, indexes and free pages"),
     CommandEntry("Look", "history", "history.history", "show which rows changed and when, and how to undo that"),
-    CommandEntry("Look", "compare", "data.compare", "check whether all nodes hold the same data", at_prompt=True),
-    CommandEntry("Look", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
-    CommandEntry("Maintain", "rolling-restart", "cluster.rolling", "restart the nodes, one at a time", at_prompt=True),
-    CommandEntry("Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", at_prompt=True),
-    CommandEntry("Maintain", "undrain", "cluster.maintenance", "put a drained node back into service", at_prompt=True),
-    CommandEntry("Maintain", "transfer", "cluster.transfer", "move the leadership to another voter", at_prompt=True),
-    CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", at_prompt=True),
-    CommandEntry("Maintain", "remove", "cluster.membership", "remove a node from the cluster", at_prompt=True),
     CommandEntry(
-        "Maintain", "assign", "cluster.membership", "make a node a voter, a stand-by or a spare", at_prompt=True
+        "Look", "compare", "data.compare", "check whether all nodes hold the same data", short="com", may=_CATCHING_UP
+    ),
+    CommandEntry("Look", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
+    CommandEntry(
+        "Maintain",
+        "rolling-restart",
+        "cluster.rolling",
+        "restart the nodes, one at a time",
+        short="ro",
+        may=_DRAINING | _CATCHING_UP,
+    ),
+    CommandEntry(
+        "Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", short="dr", may=_DRAINING
+    ),
+    CommandEntry(
+        "Maintain",
+        "undrain",
+        "cluster.maintenance",
+        "put a drained node back into service",
+        short="un",
+        may=_DRAINING | _CATCHING_UP,
+    ),
+    CommandEntry(
+        "Maintain",
+        "transfer",
+        "cluster.transfer",
+        "move the leadership to another voter",
+        short="tr",
+        may=_HANDING_OVER,
+    ),
+    CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", short="ad", may={Action.ROLE}),
+    CommandEntry(
+        "Maintain", "remove", "cluster.membership", "remove a node from the cluster", short="rem", may=_TAKING_A_VOTE
+    ),
+    CommandEntry(
+        "Maintain",
+        "assign",
+        "cluster.membership",
+        "make a node a voter, a stand-by or a spare",
+        short="as",
+        may=_TAKING_A_VOTE,
     ),
     CommandEntry(
         "Maintain",
         "weight",
         "cluster.membership",
         "set a weight; lower ones become voters first",
-        at_prompt=True,
+        short="we",
+        may={Action.WEIGHT},
     ),
     CommandEntry("Recover", "inspect", "recovery.inspection", "check a node's data directory, and show what it holds"),
     CommandEntry("Recover", "recover", "recovery.recovery", "rebuild a cluster that has lost its quorum for good"),
-    CommandEntry("Recover", "restore", "data.copies", "load a backup or another SQLite file into a database"),
-    CommandEntry("Recover", "settle", "data.sessions", "find out whether in-doubt transactions were applied"),
-    CommandEntry("Data", "sql", "sql.run", "run SQL: at a prompt, from arguments, from files, or from stdin"),
-    CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one"),
-    CommandEntry("Data", "export", "data.tables", "write a table, or the result of a query, to a file"),
-    CommandEntry("Data", "import", "data.tables", "load a csv, tsv, JSON or xlsx file into a table"),
+    CommandEntry(
+        "Recover",
+        "restore",
+        "data.copies",
+        "load a backup or another SQLite file into a database",
+        may={*_WRITING, Action.CREATE, Action.COPY},
+        may_with={"--dry-run": {Action.LOCK, Action.CREATE, Action.COPY}},
+    ),
+    CommandEntry(
+        "Recover", "settle", "data.sessions", "find out whether in-doubt transactions were applied", may=_WRITING
+    ),
+    CommandEntry(
+        "Data",
+        "sql",
+        "sql.run",
+        "run SQL: at a prompt, from arguments, from files, or from stdin",
+        may={*_WRITING, Action.CREATE, Action.COPY},
+    ),
+    CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one", may={Action.COPY}),
+    CommandEntry(
+        "Data", "export", "data.tables", "write a table, or the result of a query, to a file", may={Action.COPY}
+    ),
+    CommandEntry(
+        "Data",
+        "import",
+        "data.tables",
+        "load a csv, tsv, JSON or xlsx file into a table",
+        may={*_WRITING, Action.CREATE},
+    ),
     CommandEntry("Data", "archive", "history.archive", "keep a node's history, for point-in-time recovery"),
-    CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node"),
-    CommandEntry("Data", "sessions", "data.sessions", "show or remove what --exactly-once keeps in a database"),
+    CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node", may={Action.COPY}),
+    CommandEntry(
+        "Data",
+        "sessions",
+        "data.sessions",
+        "show or remove what --exactly-once keeps in a database",
+        may_with={"--expire": _WRITING, "--remove": _WRITING},
+    ),
     CommandEntry("Applications", "kube", "kube.group", "examine and restore the objects in Kubernetes' database"),
     CommandEntry("Applications", "kube top", "kube.top", "show why the database is large or busy"),
     CommandEntry("Applications", "kube get", "kube.objects", "list objects, or show them as kubectl does"),
@@ -74,11 +182,13 @@ _ENTRIES = (
         "Applications", "kube history", "kube.history", "show which objects changed, how, and by which program"
     ),
     CommandEntry("Applications", "kube export", "kube.export", "write manifests, or copy all keys into etcd"),
-    CommandEntry("Applications", "kube delete", "kube.write", "delete an object that is stuck or damaged"),
-    CommandEntry("Applications", "kube undelete", "kube.write", "bring back an object, or a namespace"),
-    CommandEntry("Applications", "kube restore", "kube.write", "return to a backup, without a restart"),
     CommandEntry(
-        "Applications", "models", "data.models", "list the models of Juju, or query all of them", at_prompt=True
+        "Applications", "kube delete", "kube.write", "delete an object that is stuck or damaged", may=_WRITING
+    ),
+    CommandEntry("Applications", "kube undelete", "kube.write", "bring back an object, or a namespace", may=_WRITING),
+    CommandEntry("Applications", "kube restore", "kube.write", "return to a backup, without a restart", may=_WRITING),
+    CommandEntry(
+        "Applications", "models", "data.models", "list the models of Juju, or query all of them", short="model"
     ),
     CommandEntry(
         "Applications", "profiles", "program.config", "list the clusters of applications on this machine, for -C"
@@ -99,8 +209,8 @@ _ENTRIES = (
     CommandEntry("Program", "config check", "program.config", "look for mistakes in the configuration file"),
     CommandEntry("Program", "doctor", "program.doctor", "check this installation"),
     CommandEntry("Program", "errors", "program.codes", "explain an exit code, or an error code of SQLite or dqlite"),
-    CommandEntry("Also", "plan", "cluster.membership", "show what a command would do", at_prompt=True),
-    CommandEntry("Also", "describe", "cluster.membership", "show a node's failure domain and weight", at_prompt=True),
+    CommandEntry("Also", "plan", "cluster.membership", "show what a command would do", short="pl"),
+    CommandEntry("Also", "describe", "cluster.membership", "show a node's failure domain and weight", short="de"),
 )
 COMMANDS = {entry.name: entry for entry in _ENTRIES}
 

@@ -75,6 +75,7 @@ class DotCommandSpec:
     arguments  as help shows them. [X] is optional, X... can be repeated. The words select what Tab offers: FILE,
                NODE, TABLE, PATTERN, MODE, DATABASE, COMMAND, ..., or the words of on|off. A final STATEMENT or LINE
                takes the rest of the line unchanged
+    short      its shortest abbreviation. That and all longer ones mean this command, even if they also fit another
     options    come before a repeated FILE, which may be a |COMMAND with its own options
     offline    the command does not use the session's connection, so it runs immediately, whatever the cluster does
     changes    the command may change a cluster or its data
@@ -88,11 +89,13 @@ class DotCommandSpec:
         group: str,
         action: Action,
         *,
+        short: str = "",
         options: Iterable[Option] = (),
         offline: bool = False,
         changes: bool = False,
     ) -> None:
         self.name, _, self.arguments = usage.partition(" ")
+        self.short = short or self.name
         self.group = group
         self.action = action
         self.options = list(options)
@@ -220,7 +223,7 @@ def find(commands: Mapping[str, DotCommandSpec], text: str) -> tuple[DotCommandS
 
 
 def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
-    """Find a command by its name, or by a prefix of it (see _RELEASED).
+    """Find a command by its name, or by a prefix of it.
 
     Raises InterfaceError, which suggests similar names.
     """
@@ -237,7 +240,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     if name in _ADVICE_FOR_MISSING_COMMANDS:
         raise InterfaceError(f".{name} is not a command", advice=_ADVICE_FOR_MISSING_COMMANDS[name])
     found = [known for known in commands if known.startswith(name)]
-    meant = _oldest(found)
+    meant = [known for known in found if name.startswith(commands[known].short)] or found
     if len(meant) == 1:
         return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
@@ -253,28 +256,8 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists the commands.")
 
 
-def _oldest(names: list[str]) -> list[str]:
-    """Those of these commands that were released first."""
-    for release in _RELEASED:
-        if found := [name for name in names if name in release.split()]:
-            return found
-    return names
-
-
-# The commands that each release has added. A prefix means the oldest command that it fits, so that a new command takes
-# no abbreviation away.
-_RELEASED = (
-    """add assign backup bail changes cluster connect databases describe drain dump echo exit headers health help import
-    indexes last leader log mode nodes nullvalue once output parameter plan print quit read reconnect remove restore run
-    save schema separator set shell show system tables timeout timer transfer undrain use watch weight width""",
-    "edit eqp excel",
-    "compare",
-    "models query-models references size",
-    "rolling-restart",
-)
-
 # The same as in sqlite3.
-_ALIASES = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": "quit", "t": "tables"}
+_ALIASES = {"h": "headers", "indices": "indexes"}
 
 _ALTERNATIVE_HINTS = {
     "export": " Or send the next result to a file with .once FILE.",

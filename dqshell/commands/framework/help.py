@@ -9,9 +9,9 @@ from typing import Any
 import click
 
 from ...errors import EXIT_CODE_MEANINGS
-from .catalog import COMMANDS, CommandEntry
+from ...wording import listed
+from .catalog import COMMANDS, Action, CommandEntry
 from .dot_command import DotCommandSpec
-from .footprint import in_words
 from .options import connection_options, sql_options
 from .parsing import is_among, long, options_of
 
@@ -146,7 +146,7 @@ def explanation(entry: CommandEntry, width: int) -> str:
     page.write_paragraph()
     summary, examples, _ = split_text(command.text)
     _write_paragraphs(page, f"{summary}\n\n{examples}")
-    if footprint := in_words(entry.name):
+    if footprint := _footprint_in_words(entry):
         with page.section("Effects on the cluster"):
             page.write_text(footprint)
     # Commands that read files have only a few of these options, so they list them as their own.
@@ -164,6 +164,15 @@ def explanation(entry: CommandEntry, width: int) -> str:
     _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])
     page.write(_pointer_to_details(entry))
     return page.getvalue()
+
+
+def _footprint_in_words(entry: CommandEntry) -> str:
+    """What the command may do to a cluster; "" if it only reads."""
+    sentences = []
+    for use, actions in sorted(entry.footprints.items()):
+        subject = "It" if use == entry.name else f"With {use.split()[-1]}, it"
+        sentences.append(f"{subject} may {listed([action.value for action in Action if action in actions])}.")
+    return " ".join(sentences)
 
 
 def _pointer_to_details(entry: CommandEntry) -> str:

@@ -37,6 +37,7 @@ class ClusterCommand(DotCommandSpec):
         self._entry = entry
         self._fixed = fixed
         self.name = entry.name.rpartition(" ")[2]  # "kill" for "sandbox kill"
+        self.short = entry.short or self.name
         self.group = entry.group
         self.action = self._call
 

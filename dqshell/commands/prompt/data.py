@@ -23,6 +23,7 @@ _output = partial(dot_command, "Output")
 
 @_data(
     "import FILE TABLE",
+    short="im",
     options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v", "-H", "--columns NAMES", "--yes"),
     changes=True,
 )
@@ -89,7 +90,9 @@ def _import_detected(
         Import(shell.session, shell.console, plan).run(source)
 
 
-@_data("dump [PATTERN...]", options=("--data-only", "--newlines", "--nosys", "--preserve-rowids", "--force"))
+@_data(
+    "dump [PATTERN...]", short="du", options=("--data-only", "--newlines", "--nosys", "--preserve-rowids", "--force")
+)
 def _dump(shell: Shell, *words: str, **options: object) -> None:
     """Write the database as SQL.
 
@@ -139,7 +142,7 @@ def _chosen_database(shell: Shell, name: str | None = None) -> str:
     return name
 
 
-@_data("backup FILE", offline=True)
+@_data("backup FILE", short="bac", offline=True)
 def _backup(shell: Shell, file: str) -> None:
     """Make a backup of the database."""
     from ..data.copies import backup
@@ -147,7 +150,13 @@ def _backup(shell: Shell, file: str) -> None:
     run_at_prompt(backup, shell, _chosen_database(shell), file)
 
 
-@_data("restore FILE [DATABASE]", options=("--dry-run", "--force", "--save-first", "--yes"), offline=True, changes=True)
+@_data(
+    "restore FILE [DATABASE]",
+    short="res",
+    options=("--dry-run", "--force", "--save-first", "--yes"),
+    offline=True,
+    changes=True,
+)
 def _restore(shell: Shell, file: str, database: str | None = None, **options: bool) -> None:
     """Load a SQLite file into a database.
 
@@ -163,7 +172,7 @@ def _restore(shell: Shell, file: str, database: str | None = None, **options: bo
     run_at_prompt(restore, shell, file, _chosen_database(shell, database), **options)
 
 
-@_data("output [FILE...]", options=["--bom"], offline=True)
+@_data("output [FILE...]", short="ou", options=["--bom"], offline=True)
 def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send results to a file, or to stdout again.
 
@@ -178,7 +187,7 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     _redirect(shell, words, bom, None)
 
 
-@_data("once FILE...", options=["--bom"], offline=True)
+@_data("once FILE...", short="on", options=["--bom"], offline=True)
 def _once(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send the next result to a file.
 
@@ -220,7 +229,7 @@ def send_results(
         shell.console.send_to(output)
 
 
-@_data("excel [FILE]", offline=True)
+@_data("excel [FILE]", short="exc", offline=True)
 def _excel(shell: Shell, path: str = "") -> None:
     """Write the next result for a spreadsheet.
 
@@ -248,7 +257,7 @@ def _excel(shell: Shell, path: str = "") -> None:
         shell.console.write(_BYTE_ORDER_MARK)
 
 
-@_output("echo on|off", offline=True)
+@_output("echo on|off", short="ec", offline=True)
 def _echo(shell: Shell, flag: str) -> None:
     """Print each statement and command before it runs."""
     shell.options.echo = on_off(flag)
@@ -260,7 +269,7 @@ def _timer(shell: Shell, flag: str) -> None:
     shell.options.timer = on_off(flag)
 
 
-@_output("eqp on|off", offline=True)
+@_output("eqp on|off", short="eq", offline=True)
 def _eqp(shell: Shell, flag: str) -> None:
     """Show the query plan before each statement.
 
@@ -269,7 +278,7 @@ def _eqp(shell: Shell, flag: str) -> None:
     shell.options.plans = on_off(flag)
 
 
-@_output("changes on|off", offline=True)
+@_output("changes on|off", short="ch", offline=True)
 def _changes(shell: Shell, flag: str) -> None:
     """Show how many rows each statement changed."""
     options = shell.options
@@ -284,7 +293,7 @@ def _changes(shell: Shell, flag: str) -> None:
     options.count(int(changed), int(total))  # type: ignore[arg-type]
 
 
-@_output("log FILE|off", offline=True)
+@_output("log FILE|off", short="lo", offline=True)
 def _log(shell: Shell, file: str) -> None:
     """Append notices, warnings and errors to FILE."""
     if file in ("-", "stdout"):

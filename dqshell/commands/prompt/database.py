@@ -12,7 +12,7 @@ from ..framework.dot_command import Shell, dot_command
 _database = partial(dot_command, "Database")
 
 
-@_database("tables [PATTERN]")
+@_database("tables [PATTERN]", short="t")
 def _tables(shell: Shell, pattern: str = "%") -> None:
     """List the tables and views.
 
@@ -25,14 +25,14 @@ def _tables(shell: Shell, pattern: str = "%") -> None:
         shell.console.notice(shell.console.no_such_database(shell.session.database))
 
 
-@_database("indexes [TABLE]")
+@_database("indexes [TABLE]", short="in")
 def _indexes(shell: Shell, table: str = "%") -> None:
     """List all indexes, or those of one table."""
     for line in index_lines(shell.session, table):
         shell.console.line(line)
 
 
-@_database("databases", offline=True)
+@_database("databases", short="da", offline=True)
 def _databases(shell: Shell) -> None:
     """List the open database and other known ones."""
     session, console = shell.session, shell.console
@@ -48,7 +48,7 @@ def _databases(shell: Shell) -> None:
         console.notice("no database is open, and none is known here; .use DATABASE opens one")
 
 
-@_database("schema [PATTERN...]", options=("--indent", "--nosys"))
+@_database("schema [PATTERN...]", short="sc", options=("--indent", "--nosys"))
 def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = False) -> None:
     """Show the CREATE statements.
 
@@ -65,7 +65,7 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
             shell.console.line(statement)
 
 
-@_database("size")
+@_database("size", short="si")
 def _size(shell: Shell) -> None:
     """Show what takes up space in the database.
 
@@ -77,7 +77,7 @@ def _size(shell: Shell) -> None:
     show_size(shell.session, shell.console)
 
 
-@_database("references TABLE KEY...")
+@_database("references TABLE KEY...", short="ref")
 def _references(shell: Shell, table: str, *key: str) -> None:
     """Count the rows that refer to a row.
 

@@ -11,7 +11,7 @@ from ..framework.options import OF_MODES
 _output = partial(dot_command, "Output", offline=True)
 
 
-@_output("mode [MODE] [TABLE]", options=OF_MODES)
+@_output("mode [MODE] [TABLE]", short="m", options=OF_MODES)
 def _mode(shell: Shell, name: str | None = None, table: str = "table", **options: object) -> None:
     """Choose the format of results.
 
@@ -38,7 +38,7 @@ def _mode(shell: Shell, name: str | None = None, table: str = "table", **options
     settings.set_mode(name, table, options)
 
 
-@_output("width [NUMBER...]")
+@_output("width [NUMBER...]", short="wi")
 def _width(shell: Shell, *widths: str) -> None:
     """Set the widths of a table's columns.
 
@@ -55,19 +55,19 @@ def _width(shell: Shell, *widths: str) -> None:
     shell.console.settings.widths = list(map(int, widths))
 
 
-@_output("headers on|off")
+@_output("headers on|off", short="head")
 def _headers(shell: Shell, flag: str) -> None:
     """Show or hide the column names."""
     shell.console.settings.headers = on_off(flag)
 
 
-@_output("nullvalue TEXT")
+@_output("nullvalue TEXT", short="nu")
 def _nullvalue(shell: Shell, text: str) -> None:
     """Set the text that stands for NULL."""
     shell.console.settings.nullvalue = text
 
 
-@_output("separator COLUMN [ROW]")
+@_output("separator COLUMN [ROW]", short="sep")
 def _separator(shell: Shell, column: str, row: str | None = None) -> None:
     """Set the separators of columns and rows."""
     shell.console.settings.separator = column

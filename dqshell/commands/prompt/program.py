@@ -21,7 +21,7 @@ _CHILD_EXIT_SECONDS = 0.25  # seconds for a shell command to end after Ctrl-C
 _command = partial(dot_command, "Program")
 
 
-@_command("help [COMMAND|TOPIC]", offline=True)
+@_command("help [COMMAND|TOPIC]", short="hel", offline=True)
 def _help(shell: Shell, name: str | None = None) -> None:
     """Explain a command or a topic.
 
@@ -49,8 +49,8 @@ def _help(shell: Shell, name: str | None = None) -> None:
         shell.console.line(line)
 
 
-@_command("quit [CODE]", offline=True)
-@_command("exit [CODE]", offline=True)
+@_command("quit [CODE]", short="q", offline=True)
+@_command("exit [CODE]", short="ex", offline=True)
 def _quit(shell: Shell, code: str | None = None) -> None:
     """Leave dqshell.
 
@@ -63,8 +63,8 @@ def _quit(shell: Shell, code: str | None = None) -> None:
     raise Quit
 
 
-@_command("shell LINE", offline=True)
-@_command("system LINE", offline=True)
+@_command("shell LINE", short="she", offline=True)
+@_command("system LINE", short="sy", offline=True)
 def _shell(shell: Shell, line: str) -> None:
     """Run a shell command."""
     import subprocess
@@ -88,7 +88,7 @@ def _shell(shell: Shell, line: str) -> None:
         shell.console.notice(f"exit code {code}")
 
 
-@_command("edit [STATEMENT]")
+@_command("edit [STATEMENT]", short="ed")
 def _edit(shell: Shell, statement: str = "") -> bool | None:
     """Edit the last statement, and run it.
 
@@ -124,13 +124,13 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
     return shell.run(edited)
 
 
-@_command("print [TEXT...]", offline=True)
+@_command("print [TEXT...]", short="pr", offline=True)
 def _print(shell: Shell, *words: str) -> None:
     """Print a text."""
     shell.console.line(" ".join(words))
 
 
-@_command("read FILE")
+@_command("read FILE", short="rea")
 def _read(shell: Shell, path: str) -> bool:
     """Run the statements and commands in a file.
 
@@ -166,13 +166,13 @@ def _run_script(shell: Shell, path: str) -> bool:
     return goes_on
 
 
-@_command("bail on|off", offline=True)
+@_command("bail on|off", short="bai", offline=True)
 def _bail(shell: Shell, flag: str) -> None:
     """Choose whether a script stops at an error."""
     shell.options.keeps_going = not on_off(flag)
 
 
-@_command("parameter init|list|set|unset|clear [NAME] [VALUE]")
+@_command("parameter init|list|set|unset|clear [NAME] [VALUE]", short="pa")
 def _parameter(shell: Shell, action: str, *rest: str) -> None:
     """Give values to the parameters in statements.
 

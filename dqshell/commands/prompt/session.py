@@ -23,7 +23,7 @@ _command = partial(dot_command, "Session")
 _FIRST_SETTINGS = ("confirm", "exactly_once", "history", "idle_timeout", "keys", "mode", "pager", "theme", "toolbar")
 
 
-@_command("show", offline=True)
+@_command("show", short="sho", offline=True)
 def _show(shell: Shell) -> None:
     """Show the connection and the output settings."""
     session, settings = shell.session, shell.console.settings
@@ -49,7 +49,7 @@ def _quoted(text: str) -> str:
     return '"' + text.encode("unicode_escape").decode().replace('"', '\\"') + '"'
 
 
-@dot_command("Look", "cluster", offline=True)
+@dot_command("Look", "cluster", short="cl", offline=True)
 def _cluster(shell: Shell) -> None:
     """List the members as go-dqlite's shell does."""
     from ...monitoring.node_table import show_like_go_dqlite
@@ -57,7 +57,7 @@ def _cluster(shell: Shell) -> None:
     show_like_go_dqlite(shell.console, Target.of(shell.session))
 
 
-@_command("last [N]", offline=True)
+@_command("last [N]", short="la", offline=True)
 def _last(shell: Shell, number: str = "10") -> None:
     """Show whether the last statements were applied.
 
@@ -72,7 +72,7 @@ def _last(shell: Shell, number: str = "10") -> None:
     show_recent(shell.console, shell.recent.last(int(number), shell.session.transaction))
 
 
-@_command("use DATABASE")
+@_command("use DATABASE", short="us")
 def _use(shell: Shell, database: str) -> None:
     """Switch to another database.
 
@@ -87,7 +87,7 @@ def _use(shell: Shell, database: str) -> None:
     shell.use(shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console)))
 
 
-@dot_command("Applications", "query-models STATEMENT", offline=True)
+@dot_command("Applications", "query-models STATEMENT", short="que", offline=True)
 def _query_models(shell: Shell, sql: str) -> None:
     """Run a query on every model of Juju.
 
@@ -99,7 +99,7 @@ def _query_models(shell: Shell, sql: str) -> None:
     run_at_prompt(models, shell, query=sql)
 
 
-@_command("connect [CLUSTER] [DATABASE]")
+@_command("connect [CLUSTER] [DATABASE]", short="co")
 def _connect(shell: Shell, cluster: str | None = None, database: str | None = None) -> None:
     """Connect now, or switch to another cluster.
 
@@ -121,7 +121,7 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
     shell.session.connect()
 
 
-@_command("timeout MS", offline=True)
+@_command("timeout MS", short="timeo", offline=True)
 def _timeout(shell: Shell, milliseconds: str) -> None:
     """Set how long to wait for another writer.
 
@@ -135,7 +135,7 @@ def _timeout(shell: Shell, milliseconds: str) -> None:
     shell.session.limits.busy = shell.chosen.typed["busy_timeout"] = int(milliseconds) / 1000
 
 
-@_command("reconnect")
+@_command("reconnect", short="rec")
 def _reconnect(shell: Shell) -> None:
     """Close the connection, and open a new one."""
     if shell.session.transaction.is_open:
@@ -201,7 +201,7 @@ def _set_for_session(shell: Shell, name: str, value: str) -> None:
         shell.session.keeper.restart_clock()
 
 
-@_command("save NAME [STATEMENT]", offline=True)
+@_command("save NAME [STATEMENT]", short="sa", offline=True)
 def _save(shell: Shell, name: str, statement: str = "") -> None:
     """Save a statement under a name.
 
@@ -218,7 +218,7 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
     shell.console.notice(f"the statement was saved in {queries.save(name, sql)}; .backup saves the database")
 
 
-@_command("run [QUERY] [ARGUMENT...]")
+@_command("run [QUERY] [ARGUMENT...]", short="ru")
 def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None:
     """Run a saved query, or list them all.
 
@@ -246,7 +246,7 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
     return None
 
 
-@_command("watch SECONDS STATEMENT")
+@_command("watch SECONDS STATEMENT", short="wa")
 def _watch(shell: Shell, seconds: str, sql: str) -> None:
     """Repeat a statement until Ctrl-C.
 

@@ -41,7 +41,7 @@ class _NeedsCluster(DotCommandSpec):
     text = "Needs a running cluster."
 
     def __init__(self, command: DotCommandSpec) -> None:
-        super().__init__(command.name, command.group, lambda *_: None, offline=True)
+        super().__init__(command.name, command.group, lambda *_: None, short=command.short, offline=True)
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         raise InterfaceError(

@@ -21,6 +21,7 @@ from ...sql.resuming.upcoming import Nested
 from ...sqltext.counters import COUNTERS
 from ...sqltext.expressions import is_constant
 from ...sqltext.statement import Statement
+from ..framework.catalog import COMMANDS
 from ..framework.dot_command import DotCommandSpec, Shell, find, on_off
 from ..prompt import queries
 from ..prompt.psql_words import path_of
@@ -153,6 +154,11 @@ def _changes(use: Use) -> Treatment:
     """It changes a cluster or a database through a connection of its own."""
     use.ledger.changes()
     return _shows(use)
+
+
+def _of_catalog(use: Use) -> Treatment:
+    """A command of the command line leaves nothing behind in the session, and declares whether it changes something."""
+    return _changes(use) if COMMANDS[use.command.name].load().changes else _shows(use)
 
 
 def _system(use: Use) -> Treatment:
@@ -348,9 +354,9 @@ _LIST: Sequence[tuple[Callable[[Use], Treatment], str]] = (
     (_does_nothing, _QUIT_NAMES),
     (_does_nothing, r"\r \reset \echo"),
     (_shows, r"databases help last print show size tables \? \conninfo \h \help \l \list \qecho \s"),
-    (_shows, "backup cluster compare describe health leader models nodes plan query-models"),
+    (_shows, "backup cluster query-models"),
     (_shows_tables, r"dump indexes references schema \d \di \dp \dt \dv \z"),
-    (_changes, "add assign drain remove restore rolling-restart transfer undrain weight"),
+    (_changes, "restore"),
     (_system, r"shell system \!"),
     (_import, "import"),
     (_copy, r"\copy"),
@@ -369,3 +375,4 @@ _LIST: Sequence[tuple[Callable[[Use], Treatment], str]] = (
     (_run, "run"),
 )
 ENTRIES = {name: entry for entry, names in _LIST for name in names.split()}
+ENTRIES |= {name: _of_catalog for name, command in COMMANDS.items() if command.at_prompt}

@@ -13,6 +13,7 @@ import pytest
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from tests.cluster.approval.person import Talk, answer_yes
+from tests.commands.examples import EXAMPLES
 from tests.facts import Facts
 
 if TYPE_CHECKING:
@@ -52,7 +53,7 @@ class Scene:
 
 
 SCENES = [
-    Scene("transfer B"),
+    *(Scene(example.line("B")) for example in EXAMPLES if example.asks),
     Scene("transfer"),
     Scene("transfer B --expect-leader A"),
     Scene("add F --id ID"),
@@ -78,7 +79,7 @@ SCENES = [
 
 # The other commands that change something.
 ELSEWHERE = {
-    "weight": "asks no question",
+    **{example.name: "asks no question" for example in EXAMPLES if example.changes and not example.asks},
     "import": "asks no question about the cluster",
     "settle": "asks no question about the cluster",
     "recover": "works on stopped nodes: see test_recovery.py",
