@@ -11,9 +11,8 @@ is given is obeyed.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from functools import cache
 from typing import TYPE_CHECKING
 
 from ...errors import Error, Refused
@@ -334,17 +333,11 @@ def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> Use | No
             text = from_mysql(shell, text)
             if not text:
                 return None
-        return _command_describer()(shell, ledger, text, script)
+        from .resumable import describe_line  # plain SQL needs none of the dot-commands' modules
+
+        return describe_line(shell, ledger, text, script)
     except Error:  # the item meets the same mistake, and so does nothing
         return None
-
-
-@cache
-def _command_describer() -> Callable[[Shell, Ledger, str, str], Use]:
-    """Plain SQL needs none of the dot-commands' modules, and an import statement for each item would be slow."""
-    from .resumable import describe_line
-
-    return describe_line
 
 
 def _may_begin_rebuild(statement: Statement) -> bool:
