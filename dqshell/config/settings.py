@@ -82,6 +82,7 @@ class ChosenSettings:
         return self._keys[key].default
 
     def is_given(self, key: str) -> bool:
+        """Whether any source has a value for it."""
         return key in self._values
 
     def origin(self, key: str) -> str:
@@ -100,10 +101,6 @@ class ChosenSettings:
 
     def flag(self, key: str) -> bool:
         return bool(self[key])
-
-    def is_set(self, key: str) -> bool:
-        """Whether any source has a value for it."""
-        return key in self._values
 
     def is_configured(self, key: str) -> bool:
         """Whether the file or the profile sets it, even if something else overrides that."""
@@ -293,7 +290,7 @@ def _add_named(
             chosen.add(file.clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
         if unreadable is not None and not configuration.is_own(name):
             chosen.notices.append(f"{unreadable.message}, so its settings do not apply")
-        if not chosen.is_set("read_only") and (lifted := configuration.lifted_read_only(name)):
+        if not chosen.is_given("read_only") and (lifted := configuration.lifted_read_only(name)):
             chosen.notices.append(lifted)
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from heapq import nsmallest
 from itertools import pairwise
 from typing import NamedTuple
@@ -11,7 +11,6 @@ from ..render.literals import identifier
 from ..sqltext.quoting import quoted
 from .catalog import Names, SchemaNames, matching
 from .context import Context, FromItem, expects_relation
-from .joins import conditions, joinable
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
 _MAX_CANDIDATES = 200
@@ -149,13 +148,42 @@ def _offer_by_position(offers: _Offers, context: Context, catalog: SchemaNames) 
         _offer_columns(offers, context.sources(catalog.columns_of))
 
 
+def _joinable(sources: Sequence[FromItem], catalog: SchemaNames) -> list[str]:
+    """The tables that share a foreign key with these: first the new ones, and first those of the last source."""
+    tables = [link.table for source in reversed(sources) for link in catalog.links_of(source.name)]
+    present = {source.name.lower() for source in sources}
+    return sorted(dict.fromkeys(tables), key=lambda table: table.lower() in present)
+
+
+def _join_conditions(sources: Sequence[FromItem], catalog: SchemaNames) -> Iterator[tuple[str, str]]:
+    """The conditions that join the last source to an earlier one, the nearest first.
+
+    Each comes in two spellings: beginning with the last source, and with the earlier one.
+    """
+    if not sources:
+        return
+    *earlier, joined = sources
+    for other in reversed(earlier):
+        for link in catalog.links_of(joined.name):
+            if link.table.lower() == other.name.lower():
+                pairs = [(_column(joined, own), _column(other, theirs)) for own, theirs in link.columns]
+                yield (
+                    " AND ".join(f"{own} = {theirs}" for own, theirs in pairs),
+                    " AND ".join(f"{theirs} = {own}" for own, theirs in pairs),
+                )
+
+
+def _column(source: FromItem, name: str) -> str:
+    return f"{identifier(source.alias)}.{identifier(name)}"
+
+
 def _offer_joins(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     """Offer what foreign keys suggest, before everything else: tables after JOIN, and conditions after its ON."""
     sources = context.joined(catalog.columns_of)
     if context.before[-1] == "JOIN":
-        offers.names(joinable(sources, catalog), -2, "related table")
+        offers.names(_joinable(sources, catalog), -2, "related table")
     elif _is_on_of_join(context.before):
-        for spellings in conditions(sources, catalog):
+        for spellings in _join_conditions(sources, catalog):
             offers.first_that_fits(spellings, -2, "foreign key")
 
 

@@ -20,7 +20,9 @@ from ...errors import (
     ProgrammingError,
     interrupted,
     interrupted_behind,
+    unforeseen,
 )
+from ...errors.bugs import CUT_SHORT
 from ...output.console import Console, Declined, SeenEnough
 from ...output.report import Place
 from ...sql.executor import Executor, check_reads
@@ -281,10 +283,8 @@ class Interpreter:
         except (OSError, Quit):
             raise  # these end the program, and are no failure of the item
         except Exception as error:
-            from .after_bug import after_bug
-
             sql = None if batch or isinstance(item, DotCommand) else item.text
-            goes_on = self._fail_or_hold(after_bug(error, sql, self._executor), place, behind)
+            goes_on = self._fail_or_hold(self._after_bug(error, sql), place, behind)
         finally:
             goes_on = self._end_item(place) and goes_on
         # An interrupt that came too late for this item stops the next one.
@@ -375,6 +375,18 @@ class Interpreter:
         if self._one_transaction is not None and self._one_transaction.failed_at is not None:
             place = self._one_transaction.failed_at  # an earlier statement, which was run again
         return self._fail_or_hold(self._with_lost_reads(error), place, behind)
+
+    def _after_bug(self, error: Exception, sql: str | None) -> Error:
+        """The error for an unexpected exception. `sql` is None for a dot-command, and for a batch."""
+        bug = unforeseen(error)
+        if self._executor.one_transaction is not None:  # the failure rolls all of it back, which is reported then
+            return bug
+        if sql is None:
+            return bug.amended(partial=CUT_SHORT)
+        if self._executor.ran is not None:
+            return self._executor.after_running(self._executor.ran, bug)
+        # It was not sent. From then on, the driver turns every exception into an error with an outcome.
+        return bug.amended(statement=sql)
 
     def _with_lost_reads(self, error: Error) -> Error:
         """Let the error about a lost connection also tell of unconfirmed reads, so that no notice follows it."""
