@@ -7,6 +7,9 @@ in any doubt, the rows are decoded, and searched like all others.
 
 The estimated time of an entry depends on the times in all rows before it (see clock.py). So the sieve takes the values
 that may be times from the rows that it passes over, and a search shows the same times as the whole list.
+
+On the logs of `./dev bench grep`, it makes the search for a rare text about 1.8 times as fast if the rows are small, as
+those of LXD are, and 1.3 times as fast if they are as large as those of Kubernetes.
 """
 
 from __future__ import annotations

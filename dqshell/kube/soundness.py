@@ -2,6 +2,9 @@
 
 The answer is one-sided: yes means that `values.decode` would succeed, and know every field. After a no, call that
 function to find out.
+
+On the tables of `./dev bench kube`, decoding every value makes `kube top` take 3.5 times the CPU time with 10,000 small
+Pods, and 8.5 times with 20,000 large ones. With 200,000 Pods, it takes 1.9 times as much just to do without the shapes.
 """
 
 from __future__ import annotations
