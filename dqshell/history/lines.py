@@ -82,12 +82,9 @@ def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> It
             yield from _wrap(parts, width)
 
 
-def lines_of(changes: Iterable[Change], prefix: str = "", longest: int | None = _MAX_VALUE_CHARACTERS) -> list[str]:
-    """Return a line for each changed row, with the columns that changed.
-
-    `prefix` stands before the names of tables. Values are shortened to `longest` characters.
-    """
-    return [" ".join(parts) for parts in _line_parts(changes, prefix, longest)]
+def lines_of(changes: Iterable[Change], prefix: str = "") -> list[str]:
+    """Return a line for each changed row, with the columns that changed. `prefix` stands before the names of tables."""
+    return [" ".join(parts) for parts in _line_parts(changes, prefix, _MAX_VALUE_CHARACTERS)]
 
 
 def _wrap(parts: Sequence[str], width: int) -> Iterator[str]:
@@ -152,7 +149,8 @@ def _column_parts(change: Change, longest: int | None) -> list[str]:
     parts = []
     if before and after:
         for name in changed_columns(before, after):
-            old, new = _old_and_new(before.get(name), after.get(name), longest)
+            old, new = _column_text(before.get(name), None), _column_text(after.get(name), None)
+            old, new = shorten_pair(old, new, longest)
             if len(old) + len(new) < _MAX_VALUE_CHARACTERS:
                 parts.append(f"{name} {old} -> {new},")
             else:  # the new value may go on the next line
@@ -164,9 +162,9 @@ def _column_parts(change: Change, longest: int | None) -> list[str]:
     return parts
 
 
-def _old_and_new(old: Key, new: Key, longest: int | None) -> list[str]:
-    """Return the texts of both values. Long ones are shown from where they differ."""
-    texts = [_column_text(old, None), _column_text(new, None)]
+def shorten_pair(old: str, new: str, longest: int | None) -> list[str]:
+    """Return the texts of two values. Long ones are shown from shortly before the place where they differ."""
+    texts = [old, new]
     if longest is not None and max(map(len, texts)) > longest:
         common = next((place for place, pair in enumerate(zip(*texts, strict=False)) if pair[0] != pair[1]), 0)
         if common > longest // 2:

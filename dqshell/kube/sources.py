@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from time import localtime, strftime, time
+from time import time
 from typing import NamedTuple
 
 from ..backups.compressed import is_sqlite_file
@@ -16,6 +16,7 @@ from ..history.changes import INSERT
 from ..history.history import history
 from ..history.log import Log, open_newest
 from ..history.opened import FileNode, open_file, open_moment, session_on
+from ..history.reach import shown_time
 from ..history.selection import during, entry_of, estimate_notice, warning_if_later
 from ..history.times import read_time
 from ..recovery.data_places import DataPlace, find_data
@@ -159,16 +160,16 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
         if renewed.time <= wanted:
             before = renewed
         elif before is None:
-            advice = f"Its first lease is from {_local_time(renewed.time)}."
+            advice = f"Its first lease is from {shown_time(renewed.time)}."
             raise InterfaceError(f"the log has nothing from {at}", advice=advice)
         else:
             index = _interpolated(before, renewed, wanted)
-            span = f"between {_local_time(before.time)} and {_local_time(renewed.time)}"
+            span = f"between {shown_time(before.time)} and {shown_time(renewed.time)}"
             return index, f", which leases place {span}", warning_if_later(log, database, index, wanted, before.entry)
     if before is not None:
         index = log.last if wanted > before.time else before.entry
         warning = warning_if_later(log, database, index, wanted, before.entry)
-        return index, f"; the last lease is from {_local_time(before.time)}", warning
+        return index, f"; the last lease is from {shown_time(before.time)}", warning
     index, warning = entry_of(log, database, at)
     return index, "" if warning else f"; {estimate_notice()}", warning
 
@@ -179,10 +180,6 @@ def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:
     if span > MAX_RENEWAL_GAP_SECONDS:  # Kubernetes did not run in between
         return before.entry
     return before.entry + int((after.entry - before.entry) * ((wanted - before.time) / span))
-
-
-def _local_time(seconds: float) -> str:
-    return strftime("%Y-%m-%d %H:%M:%S", localtime(seconds))
 
 
 def _renewals(log: Log, database: str) -> Iterator[_Renewal]:

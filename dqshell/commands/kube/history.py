@@ -12,6 +12,7 @@ import click
 
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
+from ...history.lines import shorten_pair
 from ...kube import printing
 from ...kube.catalog import ObjectCatalog
 from ...kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
@@ -211,17 +212,5 @@ def _lines(change: ObjectChange, entries: Mapping[int, int], longest: int | None
 
 def _old_and_new(difference: Difference, longest: int | None) -> str:
     """Return both values as "old -> new". Long ones are shown from shortly before the place where they differ."""
-    texts = ["(none)" if value is None else _json_text(value) for value in (difference.old, difference.new)]
-    if longest is not None and max(map(len, texts)) > longest:
-        pairs = enumerate(zip(*texts, strict=False))
-        first_difference = next((offset for offset, (old, new) in pairs if old != new), 0)
-        if first_difference > longest // 2:
-            texts = [f"...{text[first_difference - longest // 3 :]}" for text in texts]
-        texts = [_shorten(text, longest) for text in texts]
-    return " -> ".join(texts)
-
-
-def _shorten(text: str, longest: int) -> str:
-    if len(text) <= longest:
-        return text
-    return f"{text[: longest - 3]}..."
+    old, new = ("(none)" if value is None else _json_text(value) for value in (difference.old, difference.new))
+    return " -> ".join(shorten_pair(old, new, longest))
