@@ -64,12 +64,12 @@ _PENDING_PODS = f"""SELECT id FROM kine AS pod WHERE id IN (
 
 
 @dataclass(frozen=True)
-class Stall:
-    """A part of Kubernetes that does not react, and how to cure that."""
+class Cause:
+    """A reason why Kubernetes is stuck or slow, and what to do about it."""
 
     what: str
-    cure: str
-    command: str = ""  # of the cure, if the application is known
+    cure: str = ""
+    command: str = ""  # to which the cure leads up, if one is known
     restarts_nodes: bool = False  # the cure restarts dqlite
 
     @property
@@ -84,11 +84,11 @@ class Pulse:
     time: float | None = None  # of the last renewal, in seconds since 1970
     has_manager: bool = False  # the controller manager has a lease, without which its stall does not show
 
-    def silence(self, now: float) -> Stall | None:
+    def silence(self, now: float) -> Cause | None:
         """What to say of a running cluster if all of Kubernetes has stopped."""
         if self.time is None or now - self.time < _MAX_RENEWAL_AGE_SECONDS:
             return None
-        return Stall(
+        return Cause(
             f"Kubernetes has renewed no lease for {duration(now - self.time)}, by the clock of this machine. "
             "Its API servers are stopped, or cannot write to the database.",
             "If you have not stopped them, read their log and that of k8s-dqlite.",
@@ -102,12 +102,12 @@ def pulse_of(query: Query) -> Pulse:
     return Pulse(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
 
 
-def stalled_watch(kine: Kine) -> Stall | None:
+def stalled_watch(kine: Kine) -> Cause | None:
     """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error."""
     return stall_of(kine.query, kine.session.network.application)
 
 
-def stall_of(query: Query, application: Application | None) -> Stall | None:
+def stall_of(query: Query, application: Application | None) -> Cause | None:
     """The same for a caller that has no session."""
     leases = _rows(query, _NEWEST_LEASES)
     if not leases:
@@ -121,7 +121,7 @@ def stall_of(query: Query, application: Application | None) -> Stall | None:
     return _ignored_pods(query, application)
 
 
-def _stalled(program: str, waiting: list[Row], waited: float, application: Application | None) -> Stall:
+def _stalled(program: str, waiting: list[Row], waited: float, application: Application | None) -> Cause:
     names = list(dict.fromkeys(str(split(row.name)) for row in reversed(waiting)))
     what = (
         f"Kubernetes' watch has stalled: {program} renews its lease, but for at least {duration(waited)} it has not "
@@ -129,11 +129,11 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
     )
     cure = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
     if isinstance(application, Kubernetes):
-        return Stall(what, f"{cure}:", application.restart_watch_command(), restarts_nodes=True)
-    return Stall(what, f"{cure}.", restarts_nodes=True)
+        return Cause(what, f"{cure}:", application.restart_watch_command(), restarts_nodes=True)
+    return Cause(what, f"{cure}.", restarts_nodes=True)
 
 
-def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Stall | None:
+def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
     """The stall, if another lease has been renewed for long since that of the controller manager."""
     renewed, now = _renewed(manager), _renewed(newest)
     if renewed is None or now is None or now - renewed < _MAX_REACTION_SECONDS:
@@ -143,7 +143,7 @@ def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Sta
     since = _written_by(query, manager, newest, renewed)  # the clocks of two nodes may differ
     if since is None or now - since < _MAX_REACTION_SECONDS:
         return None
-    return Stall(
+    return Cause(
         f"Kubernetes' controller manager has not renewed its lease for at least {duration(now - since)}, while other "
         "leases are renewed. It has stopped, or cannot reach its API server, so no controller reacts to changes.",
         "Read the log of kube-controller-manager on the nodes of the control plane, and start it again. "
@@ -197,7 +197,7 @@ def _lags(workload: Object) -> bool:
     return bool(_generation(workload) > dig(workload, "status", "observedGeneration", of=int))
 
 
-def _ignored_pods(query: Query, application: Application | None) -> Stall | None:
+def _ignored_pods(query: Query, application: Application | None) -> Cause | None:
     """The stall, if the scheduler or a kubelet has not even looked at a new pod. They may use another API server."""
     decoder = ValueDecoder()
     by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet

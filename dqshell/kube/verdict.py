@@ -15,7 +15,7 @@ from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
 from .resources import split
-from .stall import NO_MANAGER, Pulse, pulse_of, stalled_watch
+from .stall import NO_MANAGER, Cause, Pulse, pulse_of, stalled_watch
 from .stuck import Stuck, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import short_size
@@ -28,19 +28,6 @@ _HOT_KEY_ROWS = 500
 _NOTABLE_GAP_ROWS = 1_000
 _NOTABLE_FINISHED_PODS = 2_000
 _NOTABLE_OBJECTS_PER_RESOURCE = 10_000
-
-
-@dataclass(frozen=True)
-class Cause:
-    """A finding of `kube top`, and what to do about it. `command` is the one to which `cure` leads up."""
-
-    finding: str
-    cure: str = ""
-    command: str = ""
-
-    @property
-    def advice(self) -> str:
-        return f"{self.cure} {self.command}".rstrip()
 
 
 @dataclass(frozen=True)
@@ -66,7 +53,7 @@ def judge(kine: Kine, usage: Usage, contents: Contents, is_running: bool) -> Ver
     causes = [
         # These come first, because the cure of another finding may end a claim's last pod.
         *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
-        *(Cause(stall.what, stall.cure, stall.command) for stall in stalls if stall),
+        *filter(None, stalls),
         *_damage(contents),
         *_stuck(find_stuck(kine, pulse.time or time())),
         *_clear_text(contents),

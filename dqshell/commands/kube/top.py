@@ -124,7 +124,7 @@ def _as_object(usage: Usage, contents: Contents, verdict: Verdict) -> dict[str, 
         ],
         "encrypted": dict(contents.encrypted),
         "partly_unknown": dict(contents.unknown),
-        "verdict": [{"finding": cause.finding, "advice": cause.advice or None} for cause in verdict.findings],
+        "verdict": [{"finding": cause.what, "advice": cause.advice or None} for cause in verdict.findings],
         "checked": verdict.checked,
         "unchecked": verdict.unchecked,
     }
@@ -143,7 +143,7 @@ def _rows(usage: Usage, contents: Contents, verdict: Verdict) -> list[Sequence[C
     texts = {
         "checked": [listed(verdict.checked)],
         "unchecked": verdict.unchecked,
-        "verdict": [f"{cause.finding} {cause.advice}".strip() for cause in verdict.findings],
+        "verdict": [f"{cause.what} {cause.advice}".strip() for cause in verdict.findings],
     }
     rows += [(section, None, None, None, None, text) for section in texts for text in texts[section]]
     return rows
@@ -196,7 +196,7 @@ def _show_verdict(console: Console, usage: Usage, contents: Contents, verdict: V
     if verdict.causes or verdict.unchecked:
         console.line("")
     for cause in verdict.findings:
-        _show_wrapped(console, cause.finding)
+        _show_wrapped(console, cause.what)
         _show_wrapped(console, cause.cure, "  ")
         if cause.command:
             console.line(f"    {cause.command}")  # on one line, so that it can be copied
