@@ -26,7 +26,6 @@ from ..system.shell_command import shell_command
 from ..wording import counted, listed, plural, readable_size
 from .batches import Batches
 from .contents import UTF8, Contents
-from .differences import differences
 from .loading import Loading
 from .restoring_session import RestoringSession
 from .sqlite_file import SqliteFile
@@ -47,7 +46,10 @@ It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, n
 
 CLEANING_UP = "drop the tables of unfinished restores"
 
+_AUTO_VACUUM = {0: "NONE", 1: "FULL", 2: "INCREMENTAL"}
 _AUTO_VACUUM_FULL = 1
+_SERVER_PAGE_BYTES = 4096  # servers use no other
+_RESTORED_INTERNALS = ("sqlite_sequence", "sqlite_stat1")
 _NOTABLE_SIZE_RATIO = 1.1  # how many times larger a swap must leave the database for us to name the other way
 _MAX_NAMED_TABLES = 10
 
@@ -237,7 +239,7 @@ class Restore:
             yield f"{self.database} has an unfinished restore, whose tables are dropped. If it still runs, it will fail"
         if self.source.staged:
             yield f"{self.source.name} has the tables of an unfinished restore, which are left out"
-        yield from differences(self.contents, self.database, self._encoding, self._auto_vacuum)
+        yield from _differences(self.contents, self.database, self._encoding, self._auto_vacuum)
 
     def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
@@ -312,3 +314,23 @@ class Restore:
         self.loading.check_unchanged(self.replaces)
         self._session.drop(self._session.objects())
         self.loading.load_everything()
+
+
+def _differences(contents: Contents, database: str, encoding: str, auto_vacuum: int) -> Iterator[str]:
+    """A notice for each way in which a database with these settings will differ from the file. Raises Error."""
+    if contents.converted:
+        yield (
+            f"words such as 'true' in {listed(contents.converted, _MAX_NAMED_TABLES)} become 1, 0 or NULL, "
+            "as BOOLEAN requires"
+        )
+    if encoding != contents.encoding:
+        yield f"the texts are converted from {contents.encoding} to {encoding}: {database} cannot change its encoding"
+    wanted = int(str(contents.setting("auto_vacuum")))
+    if wanted != auto_vacuum:
+        # See CANNOT_SHRINK and CRASHES_ON_DUMP.
+        why = ". Most releases of dqlite can fail after a database has shrunk" if wanted else ""
+        yield f"auto_vacuum={_AUTO_VACUUM[wanted]} is not restored: {database} has {_AUTO_VACUUM[auto_vacuum]}{why}"
+    if (page_size := contents.setting("page_size")) != _SERVER_PAGE_BYTES:
+        yield f"page_size={page_size!r} is not restored: servers use only {_SERVER_PAGE_BYTES}"
+    if others := [name for name in contents.internal_tables() if name not in _RESTORED_INTERNALS]:
+        yield f"of SQLite's own tables, these are not restored: {listed(others)}"
