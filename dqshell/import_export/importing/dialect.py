@@ -10,6 +10,7 @@ import csv
 import re
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from ...driver import Listener
 from ...errors import InterfaceError
@@ -26,31 +27,25 @@ _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those 
 _NUMBER = re.compile(r"\s*[-+]?[0-9][0-9.,' ]*%?\s*")
 
 
+@dataclass
 class Form:
     """How a file is to be read. It begins as what the user has said, and opening the file adds what is detected."""
 
-    def __init__(
-        self,
-        format: str,
-        *,
-        is_guessed: bool = False,
-        delimiter: str | None = None,
-        quote: str | None = None,
-        encoding: str = "",
-        skip_lines: int = 0,
-        sheet: str = "",
-    ) -> None:
-        self.format = format  # csv, tsv, jsonl, json or xlsx
-        self.is_guessed = is_guessed  # the format comes from the file's name
-        self.delimiter = _option_character("--delimiter", delimiter)
-        self.quote = _option_character("--quote", quote)
-        self.encoding = encoding
-        self.has_nulls = True  # an empty field is NULL, unless it is quoted
-        self.has_gaps = False  # its writer may not tell an empty text from a missing value
-        self.doubt = ""  # why the first record, which names the columns, may be a row instead
-        self.skip_lines = skip_lines  # lines above the table
-        self.margin = 0  # blank columns left of the table
-        self.sheet = sheet  # its name or number; in JSON, the key of the records
+    format: str  # csv, tsv, jsonl, json or xlsx
+    is_guessed: bool = False  # the format comes from the file's name
+    delimiter: str | None = None
+    quote: str | None = None
+    encoding: str = ""
+    has_nulls: bool = True  # an empty field is NULL, unless it is quoted
+    has_gaps: bool = False  # its writer may not tell an empty text from a missing value
+    doubt: str = ""  # why the first record, which names the columns, may be a row instead
+    skip_lines: int = 0  # lines above the table
+    margin: int = 0  # blank columns left of the table
+    sheet: str = ""  # its name or number; in JSON, the key of the records
+
+    def __post_init__(self) -> None:
+        self.delimiter = _option_character("--delimiter", self.delimiter)
+        self.quote = _option_character("--quote", self.quote)
 
     @property
     def is_json(self) -> bool:
