@@ -152,25 +152,29 @@ def measure_client(address, directory):
 
 
 def measure_with_server(address, directory):
-    """The growth of each case. The largest dump with DATETIME is also compared with one that has TEXT."""
     growths = []
-    largest = {}
     for make, size in SERVER_CASES:
         counts = size, 2 * size, 10 * size
         runs = [big.Run(make(address, Path(directory, f"{make.__name__}{count}"), count)) for count in counts]
         show(size, make, "".join(f"{run.wall:7.2f} s {run.memory:3.0f} MiB" for run in runs))
         growths.append(runs[-1].wall / runs[0].wall)
-        largest[make] = counts[-1], runs[-1].wall
-    tables, with_dates = largest[dump_with_dates]
-    with_texts = big.Run(dump_with_dates(address, Path(directory, "dump_with_texts"), tables, "TEXT")).wall
-    print(f"a dump of {tables} tables: with DATETIME {big.compared([with_dates], [with_texts], 'with TEXT')}")
     return growths
+
+
+def compare_dumps(address, directory, tables=300):
+    """These are times on the clock, which vary much from run to run. So the two dumps take turns."""
+    times = {"DATETIME": [], "TEXT": []}
+    for turn in range(TURNS):
+        for declared, taken in times.items():
+            taken.append(big.Run(dump_with_dates(address, Path(directory, f"{declared}{turn}"), tables, declared)).wall)
+    print(f"a dump of {tables} tables: with DATETIME {big.compared(times['DATETIME'], times['TEXT'], 'with TEXT')}")
 
 
 def main():
     with big.big_table(1) as address, tempfile.TemporaryDirectory() as directory:
         of_client = measure_client(address, directory)
         with_server = measure_with_server(address, directory)
+        compare_dumps(address, directory)
         compare_with_bare(address, directory)
     print(f"ten times the size: at most {max(*of_client, *with_server):.1f} times the time")
 
