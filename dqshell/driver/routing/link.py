@@ -43,8 +43,6 @@ if TYPE_CHECKING:
 
 _log = Logger(__name__)
 
-MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
-
 _MAX_NETWORK_DELAY_SECONDS = 0.5  # what takes longer is not caused by the distance
 _LEADER_CHECK_SECONDS = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
@@ -62,17 +60,18 @@ class Link:
         lost        why the last connection ended
         before      the address that it went to
         settings    PRAGMAs that every new connection gets, too (see `keep`)
-        may_open    says whether the database can be opened without creating it
-        has_lock    says whether the connection may hold the write lock
         is_bare     the connection has no open database yet, because it may not be created; `open` creates it
         kind        the kind of the connected server
         voters      those who can confirm that the node leads
         delay       seconds that opening the database took: a round trip to the server, or two
         vote        a vote that has begun while the connection was made, if the first statement is a read
-        questions   returns the queries that follow each opening of the database, given the members
 
     `servers` are addresses, or a cluster that is known already. `same_cluster_only`: raise an error, instead of a
-    notice, if another cluster has taken the place of this one.
+    notice, if another cluster has taken the place of this one. A session gives three callbacks:
+
+        may_open    says whether the database can be opened without creating it, given the leader and the members
+        questions   returns the queries that follow each opening of the database, given the members
+        has_lock    says whether the connection may hold the write lock
     """
 
     def __init__(
@@ -83,6 +82,10 @@ class Link:
         network: Network,
         listener: Listener,
         same_cluster_only: bool = False,
+        *,
+        may_open: Callable[[str, Sequence[ServerInfo]], bool] = lambda *_: True,
+        questions: Callable[[Sequence[ServerInfo]], Sequence[str]] = lambda _: (),
+        has_lock: Callable[[], bool] = lambda: False,
     ) -> None:
         known = servers if isinstance(servers, KnownCluster) else KnownCluster(servers)
         self.cluster = known.copy(same_cluster_only=same_cluster_only)
@@ -105,10 +108,10 @@ class Link:
         self.voters: Voters | None = None
         self.vote: Vote | None = None
         self.delay = 0.0
-        self.questions: Callable[[Sequence[ServerInfo]], Sequence[str]] = lambda _: ()
-        self.may_open: MayOpen = lambda *_: True
-        self.has_lock: Callable[[], bool] = bool
-        self.is_told = False  # whether a message has said why the last connection ended
+        self._may_open = may_open
+        self._questions = questions
+        self._has_lock = has_lock
+        self._is_told = False  # whether a message has said why the last connection ended
         self.found_no_leader = False  # whether the last search has failed
         self._quiet = False
         self._latest_search: Search | None = None
@@ -141,8 +144,13 @@ class Link:
             _log.debug("closed the connection to %s: %s", self.before, reason)
         self.connection = self.address = None
         self.lost = reason
-        self.is_told = False
+        self._is_told = False
         self._quiet = quietly
+
+    def take_cause(self) -> str:
+        """Why the last connection ended. The caller tells the user, so the notice of the next connection will not."""
+        self._is_told = True
+        return self.lost
 
     def _forget_voters(self) -> None:
         if self.voters is not None:
@@ -152,7 +160,7 @@ class Link:
     def get(self, then: str = "", is_for_reading: bool = False, losses: str = "") -> Connection:
         """Return the connection. If there is none, find the leader. Raises NoLeader, Refused.
 
-        One notice tells who leads now, and why the last connection ended, unless that `is_told`. It goes on with what
+        One notice tells who leads now, and why the last connection ended, unless that was told. It goes on with what
         happens `then`, and with the `losses`, which are told even if the rest is not worth it. `is_for_reading`: begin
         a vote at once.
         """
@@ -162,7 +170,7 @@ class Link:
         try:
             self.connection = connection = self._find(begun, is_for_reading)
         except NoLeader:
-            self.found_no_leader = self.is_told = True  # the error has the state of each node
+            self.found_no_leader = self._is_told = True  # the error has the state of each node
             raise
         self.found_no_leader = False
         self.address = connection.address
@@ -177,7 +185,7 @@ class Link:
         is_same = self.address == self.before
         if not self.lost or (self._quiet and is_same):
             return ""
-        cause = "" if self.is_told else self.lost
+        cause = "" if self._is_told else self.lost
         role = "" if is_same else ", the new leader"
         return joined(cause, f"reconnected to {self.address}{role}", then)
 
@@ -284,15 +292,15 @@ class Link:
         if needs_cleanup(self.kind):
             is_deposed = partial(self._leader_besides, connection.address)
             goes_on = self.kind.may(KEEPS_TRANSACTIONS)
-            connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on, members)
+            connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self._has_lock, goes_on, members)
 
     def _open_if_allowed(self, connection: Connection, members: list[ServerInfo]) -> None:
-        self.is_bare = not self.may_open(connection.address, members)
+        self.is_bare = not self._may_open(connection.address, members)
         if self.is_bare and self._database is not None:
             _log.debug("the database does not exist; it is not opened, because that would create it")
         if self._database is not None and not self.is_bare:
             begun = clock.monotonic()
-            _open(connection, self._database, self.questions(members))
+            _open(connection, self._database, self._questions(members))
             self.delay = min(clock.monotonic() - begun, _MAX_NETWORK_DELAY_SECONDS)
             self._restore_settings(connection)
 
@@ -368,7 +376,7 @@ class Link:
         """Open the database on a bare connection. This creates it."""
         assert self.connection is not None
         assert self._database is not None
-        _open(self.connection, self._database, self.questions(self.members))
+        _open(self.connection, self._database, self._questions(self.members))
         self._restore_settings(self.connection)
         self.is_bare = False
 

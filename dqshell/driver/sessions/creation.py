@@ -65,7 +65,6 @@ class Creation:
         self._is_chosen = database is not None
         self._link = state.link
         self._transaction = state.transaction
-        state.link.may_open = self.may_open
         self._allowed = allowed
         self.is_settled = allowed is True
         self._known = known

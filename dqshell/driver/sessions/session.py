@@ -16,6 +16,7 @@ from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
+from ..quirks.declared_types import FIRST_LOOK
 from ..quirks.refusals import check_database
 from ..quirks.releases import DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
 from ..routing.cluster_cache import Databases
@@ -101,11 +102,24 @@ class Session:
         self.unsafe, self.readonly = unsafe, readonly
         self.journal = journal
         self._consent = consent
-        link = Link(servers, database, self.limits, self.network, listener or Listener(), same_cluster_only)
+        # The callbacks ask parts that are made below. They must not refer to the session or its state, or a session
+        # that a program has dropped would not be freed at once.
+        link = Link(
+            servers,
+            database,
+            self.limits,
+            self.network,
+            listener or Listener(),
+            same_cluster_only,
+            may_open=lambda leader, members: creation.may_open(leader, members),  # noqa: PLW0108
+            questions=lambda members: FIRST_LOOK + commits.questions(members),
+            has_lock=lambda: transaction.may_hold_lock,
+        )
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
+        transaction, commits = state.transaction, state.commits
         self.keeper = Keeper(state, IdleTransaction(state))
         # A read-only session must not create a database, whatever `create` says.
-        self.creation = Creation(database, state, None if readonly and create else create, databases)
+        self.creation = creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
         self.retry_rule, self.load = state.retry_rule, state.load
@@ -142,8 +156,7 @@ class Session:
 
     def take_cause(self) -> str:
         """Why the last connection ended. The caller tells the user, so the notice of the next connection will not."""
-        self._state.link.is_told = True
-        return self._state.link.lost
+        return self._state.link.take_cause()
 
     @property
     def members(self) -> list[ServerInfo]:

@@ -84,7 +84,7 @@ class Settlement:
             verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open, has_temporary)
             state.drop_if_closed(error)
         if not verdict.survives or isinstance(verdict, TimedOut):
-            state.link.is_told = True
+            state.link.take_cause()  # the verdict tells it
         return verdict
 
     def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
@@ -146,8 +146,7 @@ class Settlement:
         if statement.control == ROLLBACK:
             state.transaction.ended()
             return Result(state.link.address)
-        state.link.is_told = True
-        raise state.transaction.refuse(statement, state.link.lost)
+        raise state.transaction.refuse(statement, state.link.take_cause())
 
     # A commit with a token that had no answer.
 
@@ -167,8 +166,7 @@ class Settlement:
         was_open = state.transaction.is_open
         _log.info("a commit with a token is in doubt after %s; settling it through the next leader", error.for_log)
         state.lose(error)
-        cause = state.link.lost
-        state.link.is_told = True  # by the message below that has the outcome
+        cause = state.link.take_cause()  # for the message below that has the outcome
         state.transaction.ended()
         outcome = Outcome.UNKNOWN
         try:

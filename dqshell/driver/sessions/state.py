@@ -12,7 +12,7 @@ from ...system.log import Logger
 from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
 from ..node.connection import Connection
-from ..quirks.declared_types import FIRST_LOOK, SCHEMA_VERSION, DeclaredTypes
+from ..quirks.declared_types import SCHEMA_VERSION, DeclaredTypes
 from ..quirks.releases import KEEPS_TRANSACTIONS
 from ..routing.link import Link
 from ..routing.lost_locks import how_to_release
@@ -71,10 +71,8 @@ class State:
         self.link = link
         self.unsafe = unsafe
         self.declared = DeclaredTypes(partial(ReplyTimeout, link), unsafe or readonly)
-        self.transaction = transaction = Transaction()
-        self.commits = commits = LargeCommits(link, is_off=unsafe)
-        link.questions = lambda members: FIRST_LOOK + commits.questions(members)
-        link.has_lock = lambda: transaction.may_hold_lock
+        self.transaction = Transaction()
+        self.commits = LargeCommits(link, is_off=unsafe)
         self.temporary = TemporaryObjects()
         self.counters = Counters(partial(ReplyTimeout, link), self.declared, self.temporary)
         self.reads = Reads()
