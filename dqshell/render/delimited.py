@@ -66,12 +66,8 @@ class List(Renderer):
         return self._row_separator.join(rows) + self._row_separator
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        if self._settings.big_integers_as_text and (
-            max(column) >= MIN_ROUNDED_INTEGER or min(column) <= -MIN_ROUNDED_INTEGER
-        ):
-            return [
-                str(value) if -MIN_ROUNDED_INTEGER < value < MIN_ROUNDED_INTEGER else f"'{value}" for value in column
-            ]
+        if self._settings.big_integers_as_text:
+            return [str(value) if abs(value) < MIN_ROUNDED_INTEGER else f"'{value}" for value in column]
         return list(map(repr, column))
 
 

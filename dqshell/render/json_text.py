@@ -72,12 +72,8 @@ class Json(Renderer):
         return self._convert[type(cell)]((cell,))[0]
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        if self._settings.big_integers_as_text and (
-            max(column) > _MAX_EXACT_INTEGER or min(column) < -_MAX_EXACT_INTEGER
-        ):
-            return [
-                str(value) if -_MAX_EXACT_INTEGER <= value <= _MAX_EXACT_INTEGER else f'"{value}"' for value in column
-            ]
+        if self._settings.big_integers_as_text:
+            return [str(value) if abs(value) <= _MAX_EXACT_INTEGER else f'"{value}"' for value in column]
         return super()._integers(column)
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:

@@ -56,12 +56,7 @@ class Sheet(Renderer):
         return f"<row>{rows}</row>"
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        if max(column) >= MIN_ROUNDED_INTEGER or min(column) <= -MIN_ROUNDED_INTEGER:
-            return [
-                f"<c><v>{value}</v></c>" if -MIN_ROUNDED_INTEGER < value < MIN_ROUNDED_INTEGER else _TEXT % value
-                for value in column
-            ]
-        return [f"<c><v>{value}</v></c>" for value in column]
+        return [f"<c><v>{value}</v></c>" if abs(value) < MIN_ROUNDED_INTEGER else _TEXT % value for value in column]
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
         # A spreadsheet has no infinity, so that becomes a text.
