@@ -117,9 +117,8 @@ def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
             codes = bytes((TEXT,)) * len(params)
             cells = [_encode_texts(params, joined)]  # type: ignore[arg-type]
         else:
-            kinds = list(map(type, params))
-            codes = bytes([_CODES[kind] for kind in kinds])
-            cells = _encode_mixed(params, kinds)
+            codes = bytes([_CODES[type(value)] for value in params])
+            cells = [_ENCODERS[type(value)](value) for value in params]
     except (KeyError, LocalProtocolError, struct_error):
         raise _encoding_error(params) from None
     return b"".join((_header(codes, count_size), *cells))
@@ -127,14 +126,6 @@ def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
 
 def _header(codes: bytes, count_size: int = 1) -> bytes:
     return b"".join((len(codes).to_bytes(count_size, "little"), codes, bytes(-(count_size + len(codes)) % 8)))
-
-
-def _encode_mixed(values: Sequence[Value], kinds: Sequence[type]) -> list[bytes]:
-    """Encode values of these types."""
-    if kinds.count(str) + kinds.count(_NONE) == len(kinds):  # NULL and an empty text are both a word of zeros
-        texts = [value or "" for value in values]
-        return [_encode_texts(texts, "".join(texts))]  # type: ignore[arg-type]
-    return [_ENCODERS[kind](value) for kind, value in zip(kinds, values, strict=True)]
 
 
 def _encode_texts(values: Sequence[str], joined: str) -> bytes:
