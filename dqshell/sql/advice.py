@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from difflib import get_close_matches
+
 from ..driver import Session
 from ..driver.sessions.transaction import RUN_AGAIN
 from ..errors import (
@@ -16,9 +19,11 @@ from ..errors import (
     ProgrammingError,
 )
 from ..output.console import Console
+from ..sqltext.quoting import fold, folded_name
+from ..sqltext.tokens import tokens
 from ..system.interrupts import note
-from .near_names import meant
 from .reading import ask_aside
+from .schema import schema_if_readable
 
 _CHILDREN = """SELECT t.name FROM sqlite_master AS t, pragma_foreign_key_list(t.name) AS k
     WHERE t.type = 'table' AND t.rootpage AND k."table" = ? COLLATE NOCASE"""
@@ -40,6 +45,10 @@ _ADVICE_BY_ERROR = {
     "not authorized": _NOT_FOR_ANYBODY,
     "authorization denied": _NOT_FOR_ANYBODY,
 }
+_MISSING_NAME = re.compile(
+    r"(?:no such (table)|no such column|table .* has no column named):? \"?(?:.*\.)?([^\"]+?)(?:\" - .*)?"
+)
+_MAX_SEARCHED_TABLES = 10  # of one statement, whose columns are looked at
 
 
 def with_advice(error: Error, session: Session, console: Console, script: str) -> Error:
@@ -77,13 +86,39 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
     try:
         if error.reason.startswith("no such table") and session.is_new():
             return console.no_such_database(session.database)
-        if not error.advice and (name := meant(error.reason, error.statement or "", session)):
+        if not error.advice and (name := _meant(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
     except (Cancelled, Interrupted):  # it takes effect after the error was reported
         note()
     except Error:  # the next statement meets that
         pass
     return ""
+
+
+def _meant(message: str, sql: str, session: Session) -> str:
+    """The name that is nearest to the one which a server's message misses; "" if there is none. Raises Error."""
+    missing = _MISSING_NAME.fullmatch(message)
+    transaction = session.transaction
+    # A read would fix the snapshot of a transaction that has only begun, and its first write could then fail.
+    if missing is None or transaction.is_lost or (transaction.is_open and not transaction.may_have_written):
+        return ""
+    is_table, wanted = missing[1], fold(missing[2])
+    names = _table_names(session) if is_table else _column_names(session, sql)
+    by_folded = {fold(name): name for name in names if fold(name) != wanted}
+    near = get_close_matches(wanted, by_folded, 1, 0.7)
+    return by_folded[near[0]] if near else ""
+
+
+def _table_names(session: Session) -> list[str]:
+    return [name for kind, name, _ in schema_if_readable(session).names() if kind in ("table", "view")]
+
+
+def _column_names(session: Session, sql: str) -> list[str]:
+    """The columns of the tables that the statement may name."""
+    words = set(map(folded_name, tokens(sql)))
+    tables = [name for name in _table_names(session) if fold(name) in words][:_MAX_SEARCHED_TABLES]
+    schema = schema_if_readable(session)
+    return [column.name for table in tables for column in schema.columns(table)]
 
 
 def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:

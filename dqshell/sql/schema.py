@@ -25,9 +25,9 @@ def schema_of(session: Session, schema: str = "main") -> SchemaReader:
     return SchemaReader(lambda sql, params: session.run(sql, params).fetchall(), schema)
 
 
-def schema_if_readable(session: Session, schema: str = "main") -> SchemaReader:
+def schema_if_readable(session: Session) -> SchemaReader:
     """A reader that finds nothing where the server refuses a query, as for a broken view. See `ask`."""
-    return SchemaReader(lambda sql, params: ask(session, sql, params) or (), schema)
+    return SchemaReader(lambda sql, params: ask(session, sql, params) or ())
 
 
 def table_lines(session: Session, pattern: str = "%") -> Iterator[str]:
