@@ -5,8 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
+from typing import TypeVar
 
 from .patterns import NO_CODE
+
+_T = TypeVar("_T")
 
 _MARKS = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
 _MAX_PARAMETER_NUMBER = 32766  # SQLite's limit, which Debian raises to 250,000
@@ -66,12 +69,16 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
         yield match, number
 
 
-def with_literals(sql: str, literal: Callable[[int], str]) -> str:
-    """The statement with the text that `literal` gives for the number of each parameter, counted from 0."""
+def with_literals(sql: str, values: Sequence[_T], literal: Callable[[_T | None], str]) -> str:
+    """The statement without parameters, so that any part of it can be sent alone.
+
+    `literal` writes the value of each. It gets None for a value that is missing.
+    """
     parts = []
     end = 0
     for match, number in parameters(sql) if parameter_names(sql) else ():
-        parts += [sql[end : match.start()], literal(number - 1)]
+        value = values[number - 1] if number <= len(values) else None
+        parts += [sql[end : match.start()], literal(value)]
         end = match.end()
     return " ".join([*parts, sql[end:]])
 

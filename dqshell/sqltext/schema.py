@@ -27,7 +27,7 @@ Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
 MAIN_AND_TEMP = ""
 """In place of a schema: both, as for a name that has no schema before it. A temporary table hides one in main."""
 
-_ROWID_NAMES = ("rowid", "_rowid_", "oid")
+ROWID_NAMES = ("rowid", "_rowid_", "oid")
 _VALUE_WORDS = ("NULL", "TRUE", "FALSE", "CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP")
 _IS_STORED_TABLE = "s.type = 'table' AND s.rootpage > 0"
 # `hidden` is 1 for the hidden columns of a virtual table, and 2 or 3 for generated columns.
@@ -124,7 +124,7 @@ class Table(NamedTuple):
         if self.is_without_rowid or self.is_view:
             return []
         taken = {fold(column.name) for column in self.columns}
-        return [name for name in _ROWID_NAMES if name not in taken]
+        return [name for name in ROWID_NAMES if name not in taken]
 
     @property
     def hidden_rowid(self) -> str:

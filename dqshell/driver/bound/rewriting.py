@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...sqltext.definition import after_keyword
-from ...sqltext.parameters import with_literals
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.schema import ForeignKey, SchemaObject
 from ...sqltext.statement import Statement
@@ -17,12 +16,8 @@ _MAX_LITERAL_CHARACTERS = 100_000
 _UNKNOWN_VALUE = "abs(0)"  # SQLite can search an index for it, but cannot conclude anything from it
 
 
-def with_values(statement: Statement, params: Sequence[Value]) -> Statement:
-    """The statement without parameters, so that any part of it can be sent alone."""
-    return Statement(with_literals(statement.sql, lambda at: _literal(params[at] if at < len(params) else None)))
-
-
-def _literal(value: Value) -> str:
+def stand_in(value: Value) -> str:
+    """The SQL that replaces a parameter with this value."""
     if isinstance(value, int):
         return str(int(value))
     if isinstance(value, str) and len(value) < _MAX_LITERAL_CHARACTERS and " ".join(value.split()).isprintable():

@@ -15,9 +15,10 @@ from typing import NamedTuple
 from ...errors import DatabaseError
 from ...sqltext.assignments import assignments
 from ...sqltext.definition import conflict_actions
+from ...sqltext.parameters import with_literals
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.reading_part import has_other_subqueries, reading_part
-from ...sqltext.schema import ForeignKey, Query, SchemaObject
+from ...sqltext.schema import ROWID_NAMES, ForeignKey, Query, SchemaObject
 from ...sqltext.statement import Statement
 from ...sqltext.target import DEFINING_VERBS, tables_read
 from ...sqltext.tokens import tokens
@@ -25,14 +26,13 @@ from ...sqltext.triggers import Trigger
 from ...wire.values import Value
 from .large_values import weight_of_row
 from .program import Program, QueryBound, Unbounded
-from .rewriting import children_query, outside_trigger, rows_in_values, with_values
+from .rewriting import children_query, outside_trigger, rows_in_values, stand_in
 from .tables import SLOW_PRAGMAS, Tables
 
 _ROWS_PER_WRITE = 5  # that can be examined in the time for writing one
 _BYTES_PER_ROW = 10  # of a database that is checked or rewritten as a whole
 _MAX_PASSES = 4  # for triggers that fill the tables which other triggers read
 _MAX_CHANGES = 2000  # that one statement sets off, counting each trigger's step and each foreign key's action once
-_ROWID_NAMES = frozenset(("rowid", "_rowid_", "oid"))
 
 
 class _Change(NamedTuple):
@@ -85,7 +85,7 @@ class Work:
     def rows_examined(self, statement: Statement, params: Sequence[Value] = (), times: int = 1) -> float:
         """The most rows that the statement examines if it is run so many times. Raises Unbounded."""
         self._tables.scanned.clear()
-        statement = with_values(statement, params)
+        statement = Statement(with_literals(statement.sql, params, stand_in))
         try:
             with _understood():
                 return self._with_growth(statement, times)
@@ -279,7 +279,7 @@ class Work:
         if change.event == "UPDATE":
             generated = {fold(column.name) for column in tables.schema.columns(change.table) if column.is_generated}
             key_columns = set(map(fold, key.parent_columns))
-            return bool(change.columns & _ROWID_NAMES or key_columns & (change.columns | generated))
+            return bool(change.columns.intersection(ROWID_NAMES) or key_columns & (change.columns | generated))
         return True
 
     def _of_action(self, change: _Change, key: ForeignKey, children_of_one: float) -> float:

@@ -7,14 +7,13 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from ...sqltext.quoting import fold, quoted, text_literal
-from ...sqltext.schema import Query
+from ...sqltext.schema import ROWID_NAMES, Query
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 
 # Runs queries in one round trip, and returns the rows of each.
 Queries = Callable[[Sequence[str]], Sequence[Sequence[Sequence[Any]]]]
 
-_ROWID_NAMES = ("rowid", "_rowid_", "oid")
 _SCHEMA_TABLES = ("sqlite_master", "sqlite_schema")
 
 
@@ -38,7 +37,7 @@ class StoredTable(NamedTuple):
     @property
     def rowid(self) -> str:
         """A name for its rowid; "" if there is none."""
-        return next((name for name in _ROWID_NAMES if not self.order and name not in self.columns), "")
+        return next((name for name in ROWID_NAMES if not self.order and name not in self.columns), "")
 
     def has(self, column: str) -> bool:
         return column in self.columns or column == self.rowid

@@ -62,7 +62,8 @@ def huge_work(
     level of views adds one.
     """
     try:
-        outline = Outline(reading_part(_with_values(statement, params)), Catalog(queries, schemas))
+        statement = Statement(with_literals(statement.sql, params, _literal))
+        outline = Outline(reading_part(statement), Catalog(queries, schemas))
         if len(outline.sources) < 2:
             return None
         result = _judge(queries, outline)
@@ -94,11 +95,6 @@ def _judge(queries: Queries, outline: Outline) -> Estimate:
     )
     multiplies = work.peak > 3 * max(rows.values(), default=0)
     return Estimate(work.examined, tuple(joined), is_long and multiplies)
-
-
-def _with_values(statement: Statement, params: Sequence[Value]) -> Statement:
-    """The statement with literals in place of its parameters, so that any part of it can be sent alone."""
-    return Statement(with_literals(statement.sql, lambda at: _literal(params[at] if at < len(params) else None)))
 
 
 def _literal(value: Value) -> str:
