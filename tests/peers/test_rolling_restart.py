@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import Finished, within
+from tests.cli.program import within
 from tests.cluster.reboots import Machines, term
 from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
@@ -27,7 +27,11 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(600)]
 
-SIZES = [(3, 4), (5, 1)]  # nodes, and the most elections: beyond three, stand-bys take the votes
+# The number of nodes, and the most elections. Three nodes need three quorum checks. Each costs one election, and a
+# second one if a busy machine makes the handover slow; one more may bring the leadership to the best voter in the end.
+# Of five nodes, stand-bys take the votes, so nothing is checked, and only the leader hands over.
+# tests/cluster/verdicts/test_elections.py has the exact counts, on the simulated clock.
+SIZES = [(3, 3 * 2 + 1), (5, 1)]
 
 
 @pytest.fixture
@@ -50,11 +54,6 @@ def settled_roles(way: Sequence[str], size: int, **variables: str) -> dict[str, 
     wanted = sorted([*[("voter", 0)] * 3, *[("stand-by", 0)] * (size - 3)])
     wait_until(lambda: sorted(roles(way, **variables).values()) == wanted, "the roles do not settle", 120)
     return roles(way, **variables)
-
-
-def slow_handovers(done: Finished) -> int:
-    """On a busy machine, each of them costs one more election (see tests/cluster/verdicts/test_elections.py)."""
-    return done.stderr.count("did not hand over promptly")
 
 
 def shut_down(process: Popen[bytes]) -> None:
@@ -80,7 +79,7 @@ def test_go_dqlite(size: int, most: int, go_node: GoNode, processes: dict[str, P
         before, first_term = settled_roles(way, size), term(homes.values())
         done = machines.rolling_restart(*way, "--database", "demo", "--stable", "1")
         assert (done.code, sorted(machines.asked)) == (0, sorted(homes)), done
-        assert term(homes.values()) - first_term <= most + slow_handovers(done), done
+        assert term(homes.values()) - first_term <= most, done
         assert roles(way) == before, done
 
 
@@ -113,6 +112,6 @@ def test_lxd_with_three_members(processes: dict[str, Popen[bytes]], tmp_path: Pa
         done = machines.rolling_restart(*way, *words, **where)
         assert (done.code, sorted(machines.asked)) == (0, sorted(members)), done
         assert done.stderr == Facts(*(f"<m{number}>" for number in range(1, size + 1)))
-        assert term(directories) - first_term <= most + slow_handovers(done), done
+        assert term(directories) - first_term <= most, done
         assert roles(way, **where) == before, done
         first.lxc("profile", "create", "afterwards")
