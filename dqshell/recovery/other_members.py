@@ -13,7 +13,6 @@ Everything else is reported as not checked.
 
 from __future__ import annotations
 
-import errno
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
@@ -22,9 +21,10 @@ from ..cluster.status.probe import ask_nodes
 from ..cluster.status.quorum import majority
 from ..data_directory.configuration import StoredMember
 from ..driver import VOTER, Network
-from ..driver.routing.absent import answer_in
+from ..driver.routing.absent import Absent, answer_in
 from ..driver.transport import Tls, dialer
 from ..driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
+from ..driver.transport.via import Via
 from ..errors import ConfigurationError, Error
 from ..system import clock
 from ..wire.framing import PeerSpeaksTls
@@ -159,7 +159,7 @@ def _knowledge(node: Node) -> int:
     return 1
 
 
-def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:
+def _sort(nodes: Collection[Node], known: Collection[tuple[int, str]]) -> Answers:
     answers = Answers()
     for node in nodes:
         if node.error is None or _has_answered(node):
@@ -168,20 +168,17 @@ def _sort(nodes: Iterable[Node], known: Collection[tuple[int, str]]) -> Answers:
             elif node.members:
                 answers.foreign.append(node.address)
             continue
-        cause = node.error.__cause__
-        if isinstance(cause, NotConnected) and cause.errno == errno.ECONNREFUSED:
+        is_unreached = isinstance(node.error.__cause__, (NotConnected, NotAccepted))
+        if node.refuses_connections:
             answers.stopped.append(node.address)
-        elif isinstance(cause, (NotConnected, NotAccepted)) or isinstance(node.error, ConfigurationError):
+        elif is_unreached or isinstance(node.error, ConfigurationError):
             answers.unreached[node.address] = node.error.message
         else:
             answers.listening[node.address] = node.error.message
-            answer = answer_in(node.error)
-            if isinstance(answer, OtherProgram):
-                answers.other_programs.append(node.address)
-            elif answer is not None:
-                answers.unusable.append(node.address)
-            if isinstance(answer, Rejected):
-                answers.rejecting.append(node.address)
+    absent = Absent({node.address: node.error for node in nodes if node.address in answers.listening}, Via())
+    answers.unusable = absent.possible_nodes
+    answers.rejecting = absent.rejecting
+    answers.other_programs = absent.other_programs
     return answers
 
 

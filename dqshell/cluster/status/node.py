@@ -115,6 +115,7 @@ class Node:
 
     @property
     def refuses_connections(self) -> bool:
+        """Stricter than `Absent.stopped`, which only chooses advice: a node that closes connections may still vote."""
         cause = None if self.error is None else self.error.__cause__
         return isinstance(cause, OSError) and cause.errno == ECONNREFUSED
 
