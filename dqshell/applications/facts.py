@@ -97,6 +97,12 @@ class Listed:
     silence: float | None = None  # seconds since it last answered a heartbeat, by the leader's clock
     state: MemberState = MemberState()  # whether it is evacuated or offline, and its failure domain
 
+    @property
+    def is_overdue(self) -> bool:
+        """Whether it is offline by the leader's clock alone, which is the one that matters to the application."""
+        heartbeat = self.state.heartbeat
+        return heartbeat is not None and (self.silence or 0.0) >= heartbeat.threshold
+
 
 @dataclass(frozen=True)
 class CertificateLink:

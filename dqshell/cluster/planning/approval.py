@@ -123,7 +123,8 @@ class Approval:
 
     def explained(self, error: Error, view: View) -> Error:
         """The error of a step that has failed, with what has happened to the members in place of a guessed cause."""
-        if view.authority is None or _has_check(self._steps_left.steps[:1]):
+        failed_part = Plan(self._expected, self._steps_left.steps[:1])
+        if view.authority is None or failed_part.has_check:
             return error  # a quorum check tells what it has seen of each voter
         found = [
             one
@@ -175,7 +176,7 @@ class Approval:
 
     @property
     def _rests_on_voters(self) -> bool:
-        if self._scope.on_voters or _has_check(self._steps_left.steps):
+        if self._scope.on_voters or self._steps_left.has_check:
             return True
         voters = {one.address for one in self.plan.before if one.role == VOTER}
         return bool(voters & self._given_up) and not self._ignores_dangers
@@ -296,10 +297,6 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
             f"not done: the cluster was rebuilt, or has lost most of its members: {joined(*map(str, signs))}",
             advice=TRY_AGAIN,
         )
-
-
-def _has_check(steps: Sequence[object]) -> bool:
-    return any(isinstance(step, TransferStep) and step.is_check for step in steps)
 
 
 def _members_of(view: View) -> list[Member]:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
-from ..status.quorum import Member, Standing
+from ..status.quorum import Member, Standing, without_drained
 from .choice import best_leader, substitute
 
 Members = Sequence[Member]
@@ -60,7 +60,7 @@ class AssignStep:
             return [f"{self.address} is the last voter"]
         is_lost = Standing(members).works and not Standing(after).works
         # Drained nodes may go down at any time, so the quorum must not come to depend on them.
-        may_be_lost = Standing(_without_drained(members)).works and not Standing(_without_drained(after)).works
+        may_be_lost = Standing(without_drained(members)).works and not Standing(without_drained(after)).works
         if is_lost or may_be_lost:
             return [f"the quorum would be lost, because {_why_no_quorum(after)}"]
         return []
@@ -166,7 +166,7 @@ class Plan:
     @property
     def meanwhile(self) -> list[Member]:
         """The members after that, while the leaving node and the drained ones are down."""
-        return _without_drained(self.after, self.leaves)
+        return without_drained(self.after, self.leaves)
 
     @property
     def dangers(self) -> list[str]:
@@ -200,6 +200,10 @@ class Plan:
         """The addresses of the nodes that hand the leadership over, in turn."""
         leaders = [member.address for member in self.before if member.leads] + self.next_leaders
         return leaders[:-1]
+
+    @property
+    def has_check(self) -> bool:
+        return any(step.is_check for step in self.steps if isinstance(step, TransferStep))
 
     def takes_vote_of(self, node: Member) -> bool:
         return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)
@@ -339,11 +343,6 @@ def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> l
     if not node.leads or next_leader is None:
         return []
     return [TransferStep(next_leader.id, next_leader.address, node.id)]
-
-
-def _without_drained(members: Members, leaves: int | None = None) -> list[Member]:
-    """The members while the node `leaves` is down, and the drained ones, which may go down at any time."""
-    return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
 
 
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:

@@ -58,7 +58,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
     application = target.network.application
     if application is None or not application.has_heartbeats:
         return
-    observer = _observer(target, listener, max(target.wait, APPLICATION_WAIT_SECONDS))
+    observer = Observer(target, listener, wait=max(target.wait, APPLICATION_WAIT_SECONDS))
     while True:
         view = observer.look_with_leader()
         waited = observer.countdown.elapsed
@@ -66,7 +66,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         members = [member for member in found.members if member.address in addresses]
         if _waits_for_upgrade(found.members):
             problem = f"{application.title} serves no requests on an upgraded member until all are upgraded"
-        elif offline := [member.name for member in members if _is_offline(member)]:
+        elif offline := [member.name for member in members if member.is_overdue]:
             what = f"{application.title} counts {listed(offline)} as offline"
             if not _keep_waiting(observer, what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
@@ -90,12 +90,6 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         return
 
 
-def _is_offline(member: Listed) -> bool:
-    """By the leader's clock alone: that of this machine does not matter to the application."""
-    heartbeat = member.state.heartbeat
-    return heartbeat is not None and (member.silence or 0.0) >= heartbeat.threshold
-
-
 def _waits_for_upgrade(members: Sequence[Listed]) -> bool:
     versions = [member.version for member in members if not member.is_pending]
     return any(version != versions[0] for version in versions)
@@ -106,7 +100,7 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
     application = target.network.application
     if application is None:
         return
-    observer = _observer(target, listener, APPLICATION_WAIT_SECONDS)
+    observer = Observer(target, listener, wait=APPLICATION_WAIT_SECONDS)
     while _lacks_voters(observer.look_with_leader()):
         if not _keep_waiting(observer, f"waiting for {application.title} to choose another voter"):
             listener.warning(f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s")
@@ -115,12 +109,6 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
 
 def _lacks_voters(view: View) -> bool:
     return len(view.voters) < _USUAL_VOTERS <= sum(member.online for member in view.members())
-
-
-def _observer(target: Target, listener: Listener, seconds: float) -> Observer:
-    patient = target.reached_through(target.addresses)
-    patient.wait = seconds
-    return Observer(patient, listener)
 
 
 def _keep_waiting(observer: Observer, what: str) -> bool:

@@ -251,7 +251,8 @@ def _why_offline(members: Sequence[Listed], found: MemberFindings, view: View) -
     assert found.application is not None
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
     leader = next((member for member in found.members if is_same(member, view.leader)), None)
-    if leader is not None and _sends_no_heartbeats(leader):
+    # Each round also stamps the leader's own row. If that is old by its own clock, no clock is to blame.
+    if leader is not None and leader.is_overdue:
         return f"{they_answer}, but {_about_silent_leader(leader, found.application, view)}"
     offset = _latest_heartbeat(members).clock_offset
     if abs(offset) < _MIN_CLOCK_OFFSET_SECONDS:
@@ -264,12 +265,6 @@ def _why_offline(members: Sequence[Listed], found: MemberFindings, view: View) -
         f"{they_answer}, so a wrong clock is a likely cause: the clock of the leader {view.leader.address} is "
         f"{_rounded(abs(offset))} {direction} that of this machine"
     )
-
-
-def _sends_no_heartbeats(leader: Listed) -> bool:
-    """Each round also stamps the leader's own row. If that is old by its own clock, no clock is to blame."""
-    heartbeat = leader.state.heartbeat
-    return heartbeat is not None and (leader.silence or 0.0) >= heartbeat.threshold
 
 
 def _about_silent_leader(leader: Listed, application: Application, view: View) -> str:

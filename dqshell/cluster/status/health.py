@@ -20,7 +20,7 @@ from .agreement import about, about_several_clusters, contradictions, outdated
 from .findings import Findings
 from .health_findings import HealthFindings
 from .node import Node, View
-from .quorum import Member, Standing
+from .quorum import Member, Standing, without_drained
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -374,7 +374,7 @@ def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Finding]:
 
 
 def _about_drained_members(view: View) -> Iterator[Finding]:
-    without_them = Standing(one.changed(online=one.online and not one.drained) for one in view.members())
+    without_them = Standing(without_drained(view.members()))
     for node in view.nodes:
         if not node.is_drained or node.role is None:
             continue

@@ -134,6 +134,11 @@ class Standing:
         return f"{self.counts}: NO QUORUM, {-self.tolerates} more must come back"
 
 
+def without_drained(members: Iterable[Member], leaves: int | None = None) -> list[Member]:
+    """The members while the node `leaves` is down, and the drained ones, which may go down at any time."""
+    return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
+
+
 def majority(voters: int) -> int:
     """The size of a majority of this many voters. For 0 it is 1, because that cluster is lost."""
     return voters // 2 + 1

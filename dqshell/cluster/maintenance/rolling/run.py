@@ -9,7 +9,7 @@ from ....errors import Cancelled, Error, ExitCode, Refused
 from ....system import clock
 from ....system.log import Logger
 from ....wording import counted, joined
-from ...leadership.quorum_check import QuorumCheckStep, is_needed, not_proven, why_impossible
+from ...leadership.quorum_check import is_needed, not_proven, why_impossible
 from ...membership.administrator import Administrator, still_present
 from ...planning import drain_records
 from ...planning.approval import Scope
@@ -102,7 +102,7 @@ class RollingRestart:
         if not node.drained:
             self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")
-        if self.options.checks and is_needed(plan, node) and not _has_check(plan):
+        if self.options.checks and is_needed(plan, node) and not plan.has_check:
             self._admin.listener.warning(not_proven(node, why_impossible(plan.before, node)))
         try:
             turn = self._drain(node, plan, report)
@@ -305,7 +305,3 @@ class RollingRestart:
         _log.info("%s: %s", report.node.address, what)
         place = list(self.reports).index(report.node.address) + 1
         self.options.narrate(f"[{place}/{len(self.reports)}] {report.name or report.node.address}: {what}")
-
-
-def _has_check(plan: Plan) -> bool:
-    return any(isinstance(step, QuorumCheckStep) for step in plan.steps)

@@ -133,7 +133,7 @@ def foresee(
         plan = drains[address] = plan_drain(members, order[done:], [*restarted, *order[:done]], known)
         leaders = [one.address for one in members if one.leads] + plan.next_leaders
         if known is not None:
-            if any(isinstance(step, quorum_check.QuorumCheckStep) for step in plan.steps):
+            if plan.has_check:
                 known.update(dict.fromkeys(leaders, everyone))
             known.pop(address, None)
         members = _after_restart(plan, former_leaders=set(leaders[:-1]).intersection(lead_once))
