@@ -11,7 +11,7 @@ from time import time as now
 from zlib import crc32
 
 from ..data_directory.metadata import RaftMetadata, encode_metadata
-from ..data_directory.names import META, ClosedSegment, closed_segments, snapshot_names
+from ..data_directory.names import META, ClosedSegment, closed_name, closed_segments, snapshot_names
 from ..data_directory.segments import COMMAND, FIRST_BATCH_OFFSET, Entry, encode_head, read_batches, read_command
 from ..data_directory.source import ByteSource, checksum
 from ..errors import Error
@@ -130,7 +130,7 @@ class Store:
         for entry in entries:
             outline.add(source, entry, size)
             size += entry.size
-        name = f"{entries[0].index:016}-{last.index:016}"
+        name = closed_name(entries[0].index, last.index)
         data = (piece for entry in entries for piece in source.pieces(entry.at, entry.at + entry.size))
         self.write(name, size, chain([head], data), [*marks, mark], outline.encode())
         if self.last is None or self.last.entry <= mark.entry:
@@ -168,7 +168,7 @@ class Store:
         if len(small) >= _SEGMENTS_PER_MERGE or (len(small) > 1 and size >= _LARGE_SEGMENT_BYTES):
             marks = [mark for segment in small for mark in self.files.marks(segment.file)]
             size -= FIRST_BATCH_OFFSET * (len(small) - 1)  # only the first keeps the bytes before its first batch
-            name = f"{small[0].first:016}-{small[-1].last:016}"
+            name = closed_name(small[0].first, small[-1].last)
             self.write(name, size, self._join_segments(small), marks, self._join_outlines(small))
         for merged in set(self._all_segments()).difference(segments):
             if now() - os.stat(self._path_of(merged.file)).st_mtime > _KEEP_MERGED_SECONDS:

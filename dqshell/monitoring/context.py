@@ -18,8 +18,6 @@ class Context(Protocol):
     cluster is configured.
     """
 
-    at_prompt: bool
-
     @property
     def console(self) -> Console: ...
 

@@ -132,7 +132,7 @@ def why_running(directory: str, addresses: Iterable[str]) -> str:
     if pid := _writer_of(os.path.realpath(directory)):
         return f"process {pid} writes to {directory}"
     for address in addresses:
-        if _is_taken(address):
+        if _bind_error(address) == errno.EADDRINUSE:
             return f"a program on this machine listens on {address}"
     return ""
 
@@ -174,8 +174,14 @@ def _writer_of(directory: str) -> int | None:
     return None
 
 
-def _is_taken(address: str) -> bool:
-    """Whether a process listens on this address of this machine. Names are not looked up."""
+def is_of_this_machine(address: str) -> bool:
+    """Whether this machine has the IP address in `address`; True for anything else. Nothing is sent."""
+    host = address.rpartition(":")[0]
+    return _bind_error(f"{host}:0") != errno.EADDRNOTAVAIL  # a socket can bind only to an address of this machine
+
+
+def _bind_error(address: str) -> int | None:
+    """The errno with which a socket fails to bind to this address, if any. Names are not looked up."""
     host, _, port = address.rpartition(":")
     host = host.strip("[]")
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
@@ -186,21 +192,7 @@ def _is_taken(address: str) -> bool:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((host, int(port)))
     except (ValueError, OverflowError):
-        return False
+        return None
     except OSError as error:
-        return error.errno == errno.EADDRINUSE
-    return False
-
-
-def is_of_this_machine(address: str) -> bool:
-    """Whether this machine has the IP address in `address`; True for anything else. Nothing is sent."""
-    host = address.rpartition(":")[0].strip("[]")
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    try:
-        socket.inet_pton(family, host)  # fails for a name
-        # The system lets a socket bind only to an address of this machine.
-        with socket.socket(family) as probe:
-            probe.bind((host, 0))
-    except OSError as error:
-        return error.errno != errno.EADDRNOTAVAIL
-    return True
+        return error.errno
+    return None

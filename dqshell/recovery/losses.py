@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from ..cluster.status.quorum import majority
 from ..data_directory.damage import entries
@@ -25,8 +25,8 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
     """
     used = directories[source][1]
-    voters = _voters(used)
-    whole = _whole_voters(used, directories.values())
+    voters = {member.id for member in used.members if member.role == VOTER}
+    whole = {id for id, other in directories.values() if id in voters and _is_whole(other)}
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
 
@@ -141,15 +141,6 @@ def unused_files(directory: DataDirectory, database: str) -> list[str]:
     lines = [f"{name}, which has {part.described(database)} that the log lacks" for name, part in others.items()]
     lines += [finding.file for finding in unknown_files(directory) if finding.file not in others]
     return _labelled_lines("not used", [*_notes(directory, NEWER), *lines, *_notes(directory, ASIDE)])
-
-
-def _voters(directory: DataDirectory) -> set[int]:
-    return {member.id for member in directory.members if member.role == VOTER}
-
-
-def _whole_voters(directory: DataDirectory, read: Iterable[tuple[int, DataDirectory]]) -> set[int]:
-    """The voters whose whole log was read. The newest log of any majority of them contains everything committed."""
-    return {id for id, other in read if id in _voters(directory) and _is_whole(other)}
 
 
 def _is_whole(directory: DataDirectory) -> bool:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import partial
 from pathlib import PurePath
 
 from ..driver.transport.certificate import Certificate
@@ -215,7 +216,7 @@ def _check_yaml(content: bytes) -> Flaw | None:
     return _NO_YAML if any(isinstance(root, yaml.ScalarEvent) and root.value for root in roots) else None
 
 
-def _check_records(content: bytes, *fields: str, is_list: bool = False) -> Flaw | None:
+def _check_records(content: bytes, fields: tuple[str, ...], is_list: bool = False) -> Flaw | None:
     """Check a mapping in YAML that has these fields, or a list of such mappings, and the PEM in it."""
     import yaml
 
@@ -237,25 +238,8 @@ def _texts(records: list[dict[str, object]]) -> Iterator[str]:
     return (value for record in records for value in record.values() if isinstance(value, str))
 
 
-def _check_node(content: bytes) -> Flaw | None:
-    return _check_records(content, "ID", "Address")
-
-
-def _check_nodes(content: bytes) -> Flaw | None:
-    return _check_records(content, "ID", "Address", is_list=True)
-
-
-def _check_member(content: bytes) -> Flaw | None:
-    return _check_records(content, "name", "address")
-
-
-def _check_agent(content: bytes) -> Flaw | None:
-    return _check_records(content)
-
-
-def _check_kubeconfig(content: bytes) -> Flaw | None:
-    return _check_records(content, "clusters", "users")
-
+_check_agent = partial(_check_records, fields=())
+_check_member = partial(_check_records, fields=("name", "address"))
 
 # The first pattern that matches the end of a path counts. One that begins with a slash must match all of it.
 _CHECKS: tuple[tuple[str, _Check], ...] = (
@@ -271,11 +255,11 @@ _CHECKS: tuple[tuple[str, _Check], ...] = (
     ("server.uuid", _check_uuid),
     ("truststore/*.yaml", _check_member),
     ("daemon.yaml", _check_member),
-    ("info.yaml", _check_node),
-    ("cluster.yaml", _check_nodes),
+    ("info.yaml", partial(_check_records, fields=("ID", "Address"))),
+    ("cluster.yaml", partial(_check_records, fields=("ID", "Address"), is_list=True)),
     ("agent.conf", _check_agent),
     ("runtime.conf", _check_agent),
-    ("credentials/*.config", _check_kubeconfig),
+    ("credentials/*.config", partial(_check_records, fields=("clusters", "users"))),
     ("*.yaml", _check_yaml),
     ("*.yml", _check_yaml),
 )

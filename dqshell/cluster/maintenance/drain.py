@@ -120,7 +120,7 @@ def _judge(admin: Administrator, plan: Plan, node: Member) -> Drained:
     except (NoLeader, Refused) as error:
         message = f"{node.address} is drained, but must not go down: {error.message}"
         raise Error(message, advice="Check the nodes.") from None
-    drained_before = _others_drained(plan)
+    drained_before = {one.id for one in plan.before if one.drained and one.id != plan.leaves}
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
     dangers += _changes_since_last_step(admin, plan)
     if dangers and not admin.force:
@@ -142,10 +142,6 @@ def _changes_since_last_step(admin: Administrator, plan: Plan) -> list[str]:
     except Lapsed as error:
         return list(map(str, approval.lapsed_by)) or [error.reason]
     return []
-
-
-def _others_drained(plan: Plan) -> list[int]:
-    return [member.id for member in plan.before if member.drained and member.id != plan.leaves]
 
 
 def perhaps_shutting_down(members: Members) -> dict[str, str]:
