@@ -51,7 +51,7 @@ _AUTO_VACUUM_FULL = 1
 _SERVER_PAGE_BYTES = 4096  # servers use no other
 _RESTORED_INTERNALS = ("sqlite_sequence", "sqlite_stat1")
 _NOTABLE_SIZE_RATIO = 1.1  # how many times larger a swap must leave the database for us to name the other way
-_MAX_NAMED_TABLES = 10
+_MAX_LISTED_NAMES = 10
 
 
 def plan(
@@ -71,7 +71,7 @@ def plan(
             look = shell_command("dqshell", "--directory", source.path)
             advice += f" To look into the file without restoring it, run:\n  {look}"
         raise Refused(
-            f"database {session.database!r} is not empty: it has {listed(present, _MAX_NAMED_TABLES)}", advice=advice
+            f"database {session.database!r} is not empty: it has {listed(present, _MAX_LISTED_NAMES)}", advice=advice
         )
     return Restore(source, Contents(source, is_backup, progress), session, present, force)
 
@@ -196,7 +196,7 @@ class Restore:
         manner = "in batches" if self.in_batches else "in one transaction"
         text = f"{self.source.name} ({content}) will be restored into {self.database}, {manner}"
         if self.replaces:
-            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _MAX_NAMED_TABLES)}"
+            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _MAX_LISTED_NAMES)}"
         return text
 
     def steps(self) -> Iterator[str]:
@@ -216,7 +216,7 @@ class Restore:
         """What the user risks with it."""
         if self.contents.harmful:
             yield (
-                f"some values in {listed(self.contents.harmful, _MAX_NAMED_TABLES)} do not fit the declared type. "
+                f"some values in {listed(self.contents.harmful, _MAX_LISTED_NAMES)} do not fit the declared type. "
                 "They are restored as they are, and dqshell can read them. "
                 "But a server crashes when another client selects "
                 "them: BOOLEAN takes only integers, and DATE, DATETIME and TIMESTAMP only integers and text"
@@ -320,7 +320,7 @@ def _differences(contents: Contents, database: str, encoding: str, auto_vacuum: 
     """A notice for each way in which a database with these settings will differ from the file. Raises Error."""
     if contents.converted:
         yield (
-            f"words such as 'true' in {listed(contents.converted, _MAX_NAMED_TABLES)} become 1, 0 or NULL, "
+            f"words such as 'true' in {listed(contents.converted, _MAX_LISTED_NAMES)} become 1, 0 or NULL, "
             "as BOOLEAN requires"
         )
     if encoding != contents.encoding:

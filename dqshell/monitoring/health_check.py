@@ -161,7 +161,7 @@ def _prove(context: Context, view: View) -> Findings:
     approval = Approval(Plan(members, steps), was_asked=console.will_ask)
     with reusing_connections(target) as reusing:
         if next_leaders:
-            if console.may_agree:
+            if console.can_confirm:
                 report_choice_of_database(view, reusing.network, policy, console)
             what_then = consequence(view.leader.address, target.network)
             question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"

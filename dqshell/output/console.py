@@ -459,11 +459,6 @@ class Console(Listener):
         """Whether `confirm` gets its answer from a person."""
         return self.environment.interactive and not self._assume_yes
 
-    @property
-    def may_agree(self) -> bool:
-        """Whether `confirm` can get a yes at all."""
-        return self.environment.interactive or self._assume_yes
-
     @contextmanager
     def agreeing(self, is_agreed: bool) -> Iterator[None]:
         """Around a dot-command, which may have its own --yes."""
@@ -479,7 +474,7 @@ class Console(Listener):
 
         `plan`: the lines that say what will be done. They replace the question, and are shown with --yes, too.
         """
-        if self.may_agree:
+        if self.can_confirm:
             for line in plan:
                 self.narrate(line, is_needed=self.will_ask)
         if self._assume_yes:

@@ -62,7 +62,7 @@ def transfer(
     if operator.dry_run:
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
-    if console.may_agree:
+    if console.can_confirm:
         report_choice_of_database(plan.view, target.network, operator.policy, console)
     # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
     is_bound = voter is not None or console.will_ask

@@ -116,7 +116,7 @@ class Operator(Administrator):
         for danger in plan.dangers:
             self.console.caveat(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
-        if plan.next_leaders and self.console.may_agree and not self.dry_run:
+        if plan.next_leaders and self.console.can_confirm and not self.dry_run:
             report_choice_of_database(self.view, self.target.network, self.policy, self.console)
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
