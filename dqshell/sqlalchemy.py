@@ -8,19 +8,17 @@ from __future__ import annotations
 from contextlib import suppress
 from importlib import import_module
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from sqlalchemy import URL, Boolean, event
 from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQLiteExecutionContext
+from sqlalchemy.engine.interfaces import IsolationLevel
 from sqlalchemy.exc import ArgumentError
 
 from . import driver
 from .driver.pep249.executemany import after_changes, applied_rows
 from .driver.sessions.exactly_once.token import TABLE
 from .errors import Error, Refused
-
-if TYPE_CHECKING:
-    from sqlalchemy.engine.interfaces import IsolationLevel
 
 _TRUTHS = {
     **{f"'{word}'": "true" for word in ("true", "t", "yes", "y", "on")},

@@ -9,15 +9,11 @@ import json
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from ..errors import SandboxError, reason_of
 from ..system import directories, small_files
 from ..system.shell_command import shell_command
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
 
 STATE_FILE = "sandbox.json"
 
@@ -33,8 +29,6 @@ class SandboxNode:
 
     @property
     def log(self) -> Path:
-        from pathlib import Path
-
         return Path(self.home, "node.log")
 
 

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, ClassVar, TypedDict, TypeVar
 
 from .facts import NOTHING_OF_TRANSACTION_APPLIED, Effect, ExitCode, Outcome, Partial, describe
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from typing_extensions import Unpack
 
     class _Replaced(TypedDict, total=False):

@@ -10,6 +10,7 @@ import re
 import time
 from contextlib import suppress
 from datetime import date, datetime, timedelta, timezone, tzinfo
+from zoneinfo import ZoneInfo
 
 _MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
 _DAYS = "mon tue wed thu fri sat sun".split()
@@ -74,8 +75,6 @@ def _take_zone(words: str) -> tuple[tzinfo | None, str]:
     rest = words[: match.start()].strip()
     if match[1] in ("z", "utc", "gmt"):
         return timezone.utc, rest
-    from zoneinfo import ZoneInfo
-
     name = match[1]
     # The text is in lower case by now, but zones are called CET or America/New_York.
     capitalized = "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))

@@ -13,6 +13,8 @@ from ..cluster.status.probe import ask_nodes
 from ..driver.routing.finding import Finding
 from ..driver.routing.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
+from ..sandbox.node import installed_version
+from ..system.atomic_file import explained
 from .context import Context
 from .sizes import STEP_TIMEOUT_SECONDS
 
@@ -59,8 +61,6 @@ def _causes_in_directory(
 ) -> list[Finding]:
     from ..recovery.causes import causes  # a healthy cluster needs none of these
     from ..recovery.data_places import find_data
-    from ..sandbox.node import installed_version
-    from ..system.atomic_file import explained
 
     progress = context.console.progress
     ask = partial(_ask, context) if view else None  # without a view, the settings are unusable

@@ -5,13 +5,14 @@ from __future__ import annotations
 import errno
 import os
 import re
+import tarfile
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from io import BufferedReader
 from lzma import LZMAError
 from posixpath import dirname, join, normpath, split
-from typing import TYPE_CHECKING, BinaryIO, cast
+from typing import BinaryIO, cast
 
 from .. import applications
 from ..data_directory.files import Folder, open_part
@@ -24,10 +25,6 @@ from ..system.interrupts import raise_if_interrupted
 from ..wording import readable_size
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
-
-if TYPE_CHECKING:
-    import tarfile
-
 
 _DATA = re.compile(
     r"([0-9]{16}-[0-9]{16}|snapshot-[0-9]+-[0-9]+-[0-9]+)(\.packed)?|open-[0-9]+|metadata[12]|dqlite-lock", re.ASCII
@@ -137,8 +134,6 @@ class _Archive:
     """
 
     def __init__(self, path: str, stack: ExitStack) -> None:
-        import tarfile
-
         self.parts: dict[str, tuple[int, int]] = {}  # the offset in `file` and the size of each wanted file, by path
         self.others: set[str] = set()  # the paths of files that are not wanted
         self.times: dict[str, float] = {}  # when each member was last written, by path

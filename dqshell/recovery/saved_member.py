@@ -6,8 +6,12 @@ Its comment, which tar ignores, has the other fields of `SavedMember` as JSON, a
 
 from __future__ import annotations
 
+import grp
+import gzip
 import json
 import os
+import pwd
+import tarfile
 import zlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -87,8 +91,6 @@ class SavedMember:
         return {path: flaw for path, flaw in self.flaws().items() if self.is_vital(path)}
 
     def encode(self) -> bytes:
-        import tarfile
-
         texts = self.application_name, self.address, self.root, self.owner
         facts = {"format": _FORMAT_VERSION, **dict(zip(_TEXTS, texts, strict=True)), "withheld": self.withheld}
         packed = BytesIO()
@@ -116,9 +118,6 @@ def read_member(archive: str) -> SavedMember | None:
 
 
 def _decode(packed: bytes) -> SavedMember:
-    import gzip
-    import tarfile
-
     files = {}
     try:
         with tarfile.open(fileobj=BytesIO(gzip.decompress(packed)), mode="r:") as tar:  # tarfile skips gzip's checksum
@@ -155,9 +154,6 @@ def application_in(copies: Copies) -> Application:
 
 def owner_name(status: os.stat_result) -> str:
     """The user and the group of a file, as chown takes them."""
-    import grp
-    import pwd
-
     try:
         return f"{pwd.getpwuid(status.st_uid).pw_name}:{grp.getgrgid(status.st_gid).gr_name}"
     except KeyError:

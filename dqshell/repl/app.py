@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.input import Input
 from prompt_toolkit.output import Output
 
@@ -35,8 +36,6 @@ from .runner import Runner
 from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster
 
 if TYPE_CHECKING:
-    from prompt_toolkit.formatted_text import StyleAndTextTuples
-
     from .background import Background
 
 

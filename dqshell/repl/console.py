@@ -17,6 +17,7 @@ from ..errors import Abandoned, Error, Interrupted, ProgrammingError
 from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
 from ..output.report import Place
+from ..render.renderer import Renderer
 from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
 from ..wording import counted
 from .pager import Pager
@@ -25,7 +26,6 @@ from .paste import has_end
 if TYPE_CHECKING:
     from ..cluster.status.node import View
     from ..driver import Session
-    from ..render.renderer import Renderer
 
 
 # Modes for people. Output in other modes is often copied, or read by programs.

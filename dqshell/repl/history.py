@@ -8,20 +8,16 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from threading import Thread
-from typing import TYPE_CHECKING
 
 from prompt_toolkit.auto_suggest import AutoSuggest, Suggestion
+from prompt_toolkit.buffer import Buffer
+from prompt_toolkit.document import Document
 from prompt_toolkit.history import History
+from prompt_toolkit.search import SearchState
 
 from ..errors import reason_of
 from ..output.report import without_keys
 from ..system import directories, small_files
-
-if TYPE_CHECKING:
-    from prompt_toolkit.buffer import Buffer
-    from prompt_toolkit.document import Document
-    from prompt_toolkit.search import SearchState
-
 
 _MAX_ENTRY_CHARACTERS = 1 << 16  # characters of an entry in the file, because every key searches all entries
 # Bytes that are read, from the end: some 10,000 entries. A search takes 5 µs for each, and a key starts several.

@@ -22,6 +22,7 @@ from ..output.console import Console
 from ..sqltext.quoting import fold, folded_name
 from ..sqltext.tokens import tokens
 from ..system.interrupts import note
+from .other_dialects import advice_for
 from .reading import ask_aside
 from .schema import schema_if_readable
 
@@ -70,8 +71,6 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
 def _dialect_advice(error: Error, script: str) -> str:
     if not (script and (isinstance(error, ProgrammingError) or type(error) is InterfaceError)):
         return ""
-    from .other_dialects import advice_for
-
     return advice_for(script) or ""
 
 

@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from ..driver import Result, Session, Value
+from ..driver.sessions.ignored_pragmas import without_effect
 from ..errors import Cancelled, Effect, Error, InterfaceError, Interrupted, Outdated, interrupted
 from ..output.console import Console, SeenEnough
 from ..output.recent import MAX_KEPT_STATEMENTS, Recent, RecentStatement
@@ -198,11 +199,8 @@ class Executor:
                 raise self.after_running(statement, error) from None
             except Error as error:
                 raise self.after_running(statement, error) from None
-        if statement.pragma and not result.columns:
-            from ..driver.sessions.ignored_pragmas import without_effect
-
-            if reason := without_effect(self.session, statement):
-                self._console.caveat(reason)
+        if statement.pragma and not result.columns and (reason := without_effect(self.session, statement)):
+            self._console.caveat(reason)
 
     def after_running(self, statement: Statement, error: Error) -> Error:
         """Add the statement's outcome to an error that came while its result was shown. A write has run by then."""

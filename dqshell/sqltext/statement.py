@@ -13,6 +13,7 @@ from itertools import pairwise
 from ..errors import ProgrammingError
 from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS
 from .quoting import fold, folded_name
+from .splitter import Splitter, skip_plain_text
 from .target import CHANGING_VERBS, StatementTarget, tables_read, target_of
 from .tokens import called_functions, outside_parentheses, spans, tokens
 
@@ -167,8 +168,6 @@ def _only_statement(sql: str) -> str:
     before, _, behind = sql.partition(";")
     if not behind.strip("; \t\n\r\f"):
         return before
-    from .splitter import Splitter, skip_plain_text  # it compiles long patterns, which few programs need
-
     # Nearly all others have their semicolons in values, or a comment at the end. That needs no splitter, either.
     end = skip_plain_text(sql)
     if end == len(sql) or (sql[end] == ";" and not next(tokens(sql, end), "")):
@@ -185,8 +184,6 @@ def _only_statement(sql: str) -> str:
 
 def statements(script: str) -> Iterator[Statement]:
     """The statements of a script. The last one needs no semicolon; if it lacks more, the server will say so."""
-    from .splitter import Splitter
-
     splitter = Splitter()
     # The newline makes the splitter decide on the last characters, which it would otherwise hold back.
     for statement in splitter.feed(script[_first_token(script) :] + "\n"):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from contextlib import ExitStack
+from gzip import GzipFile
 from importlib import import_module
 from io import BufferedWriter
 from typing import IO
@@ -26,8 +27,6 @@ def compressing(path: str, file: IO[bytes]) -> IO[bytes]:
     """A file whose content is packed into `file` as the name says, or `file` itself. Closing it leaves `file` open."""
     ending = ending_of(path)
     if ending == "gz":
-        from gzip import GzipFile
-
         return GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)  # type: ignore[return-value]
     if ending == "bz2":
         from bz2 import BZ2File

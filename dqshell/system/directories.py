@@ -13,6 +13,7 @@ finishes the work removes the record for all.
 from __future__ import annotations
 
 import os
+import pwd
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -165,8 +166,6 @@ def _caller() -> int:
         return int(by_sudo)
     # `su -m` and doas can keep HOME, too. But a container's root may rightly have its home in somebody's volume.
     if owner := _owner(home()):
-        import pwd
-
         with suppress(KeyError, OSError):
             if os.path.samefile(pwd.getpwuid(owner).pw_dir, home()):
                 return owner
@@ -201,8 +200,6 @@ def _own_directory(variable: str) -> str:
 
 
 def _home_of_root() -> str:
-    import pwd
-
     try:
         return pwd.getpwuid(0).pw_dir
     except KeyError:

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 from ...driver import Limits, Listener, Network
 from ...driver.routing.known_cluster import KnownCluster
+from ...system.deadline import Deadline
 
 if TYPE_CHECKING:
     from ...applications.facts import Listed
     from ...driver import Session
-    from ...system.deadline import Deadline
 
 
 class ApplicationList:

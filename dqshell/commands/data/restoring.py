@@ -20,6 +20,7 @@ from ...driver import Session
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
 from ...import_export.importing.tokens import Tokens
+from ...kube.guards import RESTORES
 from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...system import directories
@@ -177,8 +178,6 @@ def _receive(call: Call, file: str) -> SqliteFile:
 
 def _warn_of_kubernetes(console: Console, session: Session) -> None:
     if is_kubernetes(session):
-        from ...kube.guards import RESTORES
-
         console.tell("warning", RESTORES.what, shown=True)
         console.tell("hint", RESTORES.advice, shown=True)
 

@@ -11,6 +11,7 @@ from ...cluster.status.target import Target
 from ...errors import InterfaceError, Refused
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
+from ..data.arguments import is_node_address
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, no_standard_input, on_off
 
@@ -107,8 +108,6 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
       .dump people 'ship%'
       .dump 10.0.0.1:9001 library
     """
-    from ..data.arguments import is_node_address
-
     if len(words) in (1, 2) and is_node_address(words[0]):
         _dump_from_node(shell, *words, replace="force" in options)
         return

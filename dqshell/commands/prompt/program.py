@@ -14,7 +14,9 @@ from ...system.interrupts import raise_if_interrupted, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
+from .help_topics import first_page, topic_page, topics
 from .queries import with_values
+from .sql_help import sql_help
 
 _CHILD_EXIT_SECONDS = 0.25  # seconds for a shell command to end after Ctrl-C
 
@@ -33,9 +35,6 @@ def _help(shell: Shell, name: str | None = None) -> None:
       .help insert
       .help mode
     """
-    from .help_topics import first_page, topic_page, topics
-    from .sql_help import sql_help
-
     commands, width = shell.commands, shell.console.environment.width
     if name is None:
         lines = first_page(commands, width)

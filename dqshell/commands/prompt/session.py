@@ -15,6 +15,8 @@ from ..framework.dot_command import Shell, check_free, dot_command
 from ..framework.options import choose
 from ..framework.words import on_or_off
 from . import queries
+from .connecting import connect_to
+from .recent_statements import show_recent
 from .watching import watch
 
 _command = partial(dot_command, "Session")
@@ -65,8 +67,6 @@ def _last(shell: Shell, number: str = "10") -> None:
     decides. N is the number of statements: 10 by default, and at most 50. Of a long statement, you see the beginning,
     the end, and where it differs from the others.
     """
-    from .recent_statements import show_recent
-
     if not number.isdecimal():
         raise InterfaceError(f"{number!r}: expected a number")
     show_recent(shell.console, shell.recent.last(int(number), shell.session.transaction))
@@ -114,8 +114,6 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
       .connect 10.0.0.1:9001,10.0.0.2:9001 library
     """
     if cluster is not None:
-        from .connecting import connect_to
-
         check_free(shell)
         connect_to(shell, cluster, database)
     shell.session.connect()

@@ -23,12 +23,13 @@ from ...sqltext.expressions import is_constant
 from ...sqltext.statement import Statement
 from ..framework.catalog import COMMANDS
 from ..framework.dot_command import DotCommandSpec, Shell, find, on_off
+from ..framework.parsing import Values
 from ..prompt import queries
+from ..prompt.data import destination, send_results
 from ..prompt.psql_words import path_of
 
 if TYPE_CHECKING:
     from ...sql.one_transaction import OneTransaction
-    from ..framework.parsing import Values
 
 _QUIT_NAMES = r"exit quit \q \quit"
 
@@ -290,8 +291,6 @@ def _parameter(use: Use) -> Treatment:
 
 def _redirects(use: Use) -> Treatment:
     """Only the output that is open where the script is resumed is opened again."""
-    from ..prompt.data import destination, send_results
-
     name, ledger = use.command.name, use.ledger
     _, words = use.given()
     path = destination([path_of(word) for word in words] if name.startswith("\\") else words)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from functools import partial
 
 from ...driver.bulk.insert import MAX_BATCH_ROWS
+from ...driver.cost.table_sizes import table_rows
 from ...driver.sessions.large_loads import CHANGED_PAGE_BYTES
 from ...sqltext.schema import SchemaReader
 from .table import TargetTable, ask
@@ -44,7 +45,5 @@ class IndexPages:
         with session.own_reads():
             indexes = len(SchemaReader(query).indexes(name))
             if indexes:
-                from ...driver.cost.table_sizes import table_rows  # most imports do without it
-
                 self._rows += table_rows(query, name)
         return indexes

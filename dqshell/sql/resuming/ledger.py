@@ -22,10 +22,10 @@ from ...driver.sessions.counters import set_by
 from ...output.report import Place
 from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, counters_called
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
+from .computed import Computed
 from .needs import Key, Needs, State
 
 if TYPE_CHECKING:
-    from .computed import Computed
     from .temporary import Temporary
 
 _T = TypeVar("_T")
@@ -272,8 +272,6 @@ class Ledger:
     @property
     def computed(self) -> Computed:
         if self._computed is None:
-            from .computed import Computed
-
             self._computed = Computed(self.needs)
         return self._computed
 
