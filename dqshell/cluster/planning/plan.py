@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, ClassVar
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
 from ..status.quorum import Member, Standing, without_drained
-from .choice import best_leader, substitute
+from .choice import best_leader, leader_class, substitute
 
 Members = Sequence[Member]
 
@@ -330,7 +330,18 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
         if member.id == node.id or Standing(change.after).tolerates >= Standing(now).tolerates:
             steps += change.steps
             now = change.after
-    return Plan(members, steps)
+    return Plan(members, _with_transfer_first(members, steps))
+
+
+def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
+    """Hand over before a voter is added, if a present one suits as well. `_promote_and_hand_over` has the reason."""
+    match steps:
+        case [AssignStep() as promote, TransferStep() as transfer, demote] if promote.role == VOTER:
+            planned = next(member for member in members if member.id == transfer.id)
+            voter = best_leader(members)
+            if voter and not voter.drained and leader_class(voter, members) <= leader_class(planned, members):
+                return [TransferStep(voter.id, voter.address, transfer.source), promote, demote]
+    return steps
 
 
 def _still_present(members: Members, node: Member) -> Member:

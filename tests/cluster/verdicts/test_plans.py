@@ -311,6 +311,22 @@ def test_undrain_gives_votes_before_it_takes_them_except_from_dead_nodes(words, 
     assert brief(undrain(members, members[3], roles)) == steps
 
 
+@pytest.mark.parametrize(
+    ("others", "steps"),
+    [
+        ({}, "lead 2, 1 V, 4 P"),
+        ({"drained": True}, "1 V, lead 1, 4 P"),
+        ({"avoided": "is in never_lead"}, "1 V, lead 1, 4 P"),
+        ({"preference": 1}, "1 V, lead 1, 4 P"),
+    ],
+)
+def test_a_substitute_hands_over_among_three_voters_unless_the_others_suit_less(others, steps):
+    """Among four, the node that has just restarted may get too few votes, and nobody leads for seconds."""
+    members = [one.changed(preference=0) for one in members_of("P V V V*")]
+    members[1:3] = [one.changed(**others) for one in members[1:3]]
+    assert brief(undrain(members, members[0], {1: VOTER, 4: SPARE})) == steps
+
+
 @pytest.mark.parametrize("command", ["drain 1", "remove 1", "S 1"])
 def test_a_plan_is_made_anew_for_the_members_as_they_are_now(command):
     plan, _ = plan_of("V* V V", command)
