@@ -14,6 +14,7 @@ from pathlib import Path
 NOISE = 1.2  # ratios differ this much from run to run
 
 _INSERTS = ("autocommit", "transaction", "session")
+_KINE_TABLES = ("backlog", "objects")
 _RESTORES = ("wide", "narrow", "many", "index")
 
 # For each benchmark: what a line of its output begins with, the text before the figure, and the least or the most.
@@ -77,11 +78,9 @@ GOALS = {
     ],
     "kube": [
         *[("ten times the rows", "take", "<=", 10)] * 2,  # no worse than linear
-        # A client that only receives the totals and the values. These are ceilings for ranking and decoding them.
-        ("top of backlog, the tables", "ratio", "<=", 4.5),
-        ("top of backlog, the verdict", "ratio", "<=", 3.5 * NOISE),
-        ("top of objects, the tables", "ratio", "<=", 3.5),
-        ("top of objects, the verdict", "ratio", "<=", 3.5),
+        # A client that only receives the totals and the values. Its time is mostly the node's, in C, so the limit has
+        # room for a Python that is half as fast. Decoding every value gives 10 or more, and fails it.
+        *[(f"top of {table}, the {part}", "ratio", "<=", 7) for table in _KINE_TABLES for part in ("tables", "verdict")],
         # A bare client's longest INSERT. Ours also tests each key, and the longest of many writes varies much.
         ("restore of", "ratio", "<=", 2.5),
     ],
