@@ -80,7 +80,8 @@ GOALS = {
         *[("ten times the rows", "take", "<=", 10)] * 2,  # no worse than linear
         # A client that only receives the totals and the values. Its time is mostly the node's, in C, so the limit has
         # room for a Python that is half as fast. Decoding every value gives 10 or more, and fails it.
-        *[(f"top of {table}, the {part}", "ratio", "<=", 7) for table in _KINE_TABLES for part in ("tables", "verdict")],
+        *[(f"top of {table}, the tables", "ratio", "<=", 7) for table in _KINE_TABLES],
+        *[(f"top of {table}, the verdict", "ratio", "<=", 7) for table in _KINE_TABLES],
         # A bare client's longest INSERT. Ours also tests each key, and the longest of many writes varies much.
         ("restore of", "ratio", "<=", 2.5),
     ],
