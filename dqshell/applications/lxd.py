@@ -242,6 +242,9 @@ class _Family(Application):
         refuses `cluster list`, `add` and `remove`.
         """
         path = _local_db_of(recovery.directory)
+        if os.path.exists(_journal_of(path)):
+            with _connect(path, "rw") as local:
+                local.execute("SELECT count(*) FROM sqlite_master")  # rolls back what a killed application has left
         shutil.copy2(path, path + mark)
         status = os.stat(path)
         os.chown(path + mark, status.st_uid, status.st_gid)  # `copy2` does not copy the owner
@@ -375,8 +378,25 @@ def _replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) ->
 
 
 def _query(path: str, sql: str) -> list[Any]:
-    with _connect(path, "ro") as local:
-        return local.execute(sql).fetchall()
+    """Read an SQLite file without changing it. Raises OSError."""
+    try:
+        with _connect(path, "ro") as local:
+            return local.execute(sql).fetchall()
+    except OSError as error:
+        if "readonly database" not in str(error) or not os.path.exists(_journal_of(path)):
+            raise
+    from ..system.scratch_folder import scratch_folder
+
+    # The application was killed during a write. SQLite must roll that back before it can read, so it gets a copy.
+    with scratch_folder() as folder:
+        copy = shutil.copyfile(path, os.path.join(folder, _LOCAL))
+        shutil.copyfile(_journal_of(path), _journal_of(copy))
+        with _connect(copy, "rw") as local:
+            return local.execute(sql).fetchall()
+
+
+def _journal_of(path: str) -> str:
+    return f"{os.path.realpath(path)}-journal"
 
 
 @contextmanager
