@@ -80,7 +80,8 @@ def test_it_recovers_a_cluster(python: str, archive: Path, tmp_path: Path) -> No
 
 def test_each_python_runs_bytecode(python: str, archive: Path) -> None:
     done = subprocess.run([python, "-ISv", archive, "errors", "5"], capture_output=True, text=True, check=True)
-    assert "/dqshell/start.pyc" in done.stderr
+    [loaded] = [line for line in done.stderr.splitlines() if line.startswith("import 'dqshell.start' ")]
+    assert f"{archive}/3." in loaded  # the folder of a version has only bytecode
 
 
 def test_it_has_a_prompt(python: str, archive: Path, cluster: Sandbox, tmp_path: Path) -> None:

@@ -256,14 +256,14 @@ MEASURE = "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=
 
 @pytest.mark.slow
 def test_the_memory_that_a_copy_needs_does_not_grow_with_it(servers: str, database: str, tmp_path: Path) -> None:
-    assert within("-s", servers, database, stdin=SCRIPT.format(400, 100_000)).code == 0
-
     def needed(*words: str) -> float:
         run = [sys.executable, "-c", MEASURE, *command("-s", servers, *words)]
         done = subprocess.run(run, capture_output=True, env=surroundings(), check=True, timeout=LIMIT)
         return int(done.stdout.split()[-1]) / 1000
 
-    little = needed("leader")
-    assert needed("dump", "--leader", database, "-o", str(tmp_path)) < little + 10
-    assert needed("backup", database, str(tmp_path / "copy.db")) < little + 15
+    assert within("-s", servers, database, "CREATE TABLE tiny (a)").code == 0
+    little = needed("backup", database, str(tmp_path / "tiny.db"))
+    assert within("-s", servers, database, stdin=SCRIPT.format(400, 100_000)).code == 0
+    assert needed("dump", "--leader", database, "-o", str(tmp_path)) < little + 5
+    assert needed("backup", database, str(tmp_path / "copy.db")) < little + 10
     assert (tmp_path / "copy.db").stat().st_size > 40_000_000

@@ -244,7 +244,7 @@ def test_dot_commands_that_make_no_sense_are_refused_before_anything_is_asked(li
 def test_a_stopped_voter_stays_if_the_others_cannot_commit(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0  # it is known
-    resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, -1))  # as if its disk were full
+    resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))  # like a full disk
     assert run(cluster, "shop", "INSERT INTO t VALUES (1)").code == 0
     cluster.kill(3)
     words = "-s", cluster.addresses[0], "remove", "--yes", "--wait", "2", "--timeout", "2", cluster.addresses[2]

@@ -137,7 +137,7 @@ def replace(self, buffer, *more):
     return receive_into(self, buffer, *more)
 
 Stream.send, Stream.receive_into = note, replace
-resource.setrlimit(resource.RLIMIT_AS, (memory, -1))
+resource.setrlimit(resource.RLIMIT_AS, (memory, resource.RLIM_INFINITY))
 main()
 """
 
