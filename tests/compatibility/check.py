@@ -99,7 +99,7 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed), "DQSHELL_TEST_RELEASED_COMMIT": release}
     print(f"{release}: what it stored and printed", flush=True)
     failed = run_and_show(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
-    print(f"{release}: its own tests, and the examples of its manual", flush=True)
+    print(f"{release}: its own tests", flush=True)
     # The tests of a release cannot know what a later Python deprecates.
     own_options = ["-p", f"tests.{HERE.name}.today", "-W", "ignore::DeprecationWarning", *options]
     return failed | run_and_show(release, tree, tests, own_options, variables)

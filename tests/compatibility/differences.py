@@ -55,6 +55,14 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "Only what people read: the terminal's table of `nodes` called a stopped node a voter that does not lead, and "
+        "the question of `transfer` and the notices of `drain` were hard to read.",
+        {
+            "e150fa5": "test_where_nobody_can_take_the_vote_that_is_said",
+            "d110a99": "test_every_console_block_shows_what_happens",
+        },
+    ),
+    Difference(
         "`archive` failed for a file of arguments that a user had shortened.",
         {"c5949ce": "test_no_file_is_replaced_by_a_bad_one"},
     ),
