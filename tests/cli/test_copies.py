@@ -262,8 +262,8 @@ def test_the_memory_that_a_copy_needs_does_not_grow_with_it(servers: str, databa
         return int(done.stdout.split()[-1]) / 1000
 
     assert within("-s", servers, database, "CREATE TABLE tiny (a)").code == 0
-    little = needed("backup", database, str(tmp_path / "tiny.db"))
+    tiny_backup = needed("backup", database, str(tmp_path / "tiny.db"))
     assert within("-s", servers, database, stdin=SCRIPT.format(400, 100_000)).code == 0
-    assert needed("dump", "--leader", database, "-o", str(tmp_path)) < little + 5
-    assert needed("backup", database, str(tmp_path / "copy.db")) < little + 10
+    assert needed("dump", "--leader", database, "-o", str(tmp_path)) < needed("leader") + 10
+    assert needed("backup", database, str(tmp_path / "copy.db")) < tiny_backup + 5
     assert (tmp_path / "copy.db").stat().st_size > 40_000_000

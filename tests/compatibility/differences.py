@@ -50,7 +50,7 @@ class Difference:
 
 def _names(test: str) -> set[str]:
     file, _, name = test.partition("::")
-    return {file, name.partition("[")[0]}
+    return {file, name, name.partition("[")[0]}
 
 
 DIFFERENCES = [
@@ -59,7 +59,9 @@ DIFFERENCES = [
         "the question of `transfer` and the notices of `drain` were hard to read.",
         {
             "e150fa5": "test_where_nobody_can_take_the_vote_that_is_said",
-            "d110a99": "test_every_console_block_shows_what_happens",
+            "d110a99": "test_every_console_block_shows_what_happens[docs/operations.md] "
+            "test_every_console_block_shows_what_happens[docs/tutorial.md]",
+            "0ea4518": "test_every_console_block_shows_what_happens[README.md]",
         },
     ),
     Difference(
