@@ -75,7 +75,6 @@ def test_threads_change_their_own_rows(engine_with, query):
     assert balances(engine) == [8 * number for number in range(8)]
 
 
-@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 @pytest.mark.parametrize("query", ["SQLite", "begin=sqlite3"])
 def test_forked_workers_inherit_a_pool(engine_with, query):
     engine = engine_with(query)

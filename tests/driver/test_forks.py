@@ -11,7 +11,6 @@ from dqshell import driver
 from dqshell.errors import TransactionLost
 from tests.limits import LIMIT
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 FORK = multiprocessing.get_context("fork")
 
 
