@@ -13,6 +13,9 @@ _SLOW_HANDOVER = "it does not count the transfers that a quorum check adds after
 UNRELIABLE = {
     "tests/cli/test_choice_of_leader.py::test_the_settings_choose_the_leader": _SLOW_HANDOVER,
     "tests/cli/test_compare.py::test_an_altered_snapshot_is_found": "an old server may drop the altered WAL meanwhile",
+    "tests/cli/test_copies.py::test_the_memory_that_a_copy_needs_does_not_grow_with_it": (
+        "its limit includes the modules that a backup imports, so on Python 3.15 the release itself reaches it"
+    ),
     "tests/cli/test_maintenance.py::test_two_operators_drain_two_nodes_at_the_same_time": (
         "if one drain is refused halfway, it demands a capital letter in the message"
     ),
