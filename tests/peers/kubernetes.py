@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -36,11 +37,20 @@ def running(words: list[str], log: Path, is_ready: Callable[[], bool]) -> Iterat
             deadline = time.monotonic() + _PATIENCE
             while not is_ready():
                 if process.poll() is not None or time.monotonic() > deadline:
-                    pytest.fail(f"{words[0]} does not start: {log.read_text()[-2000:]}")
+                    pytest.fail(f"{words[0]} does not start: {_last_words(log)}")
                 time.sleep(0.3)
             yield process
         finally:
+            if process.poll() is not None:  # its log is deleted with the test's folder
+                print(f"{words[0]} ended early, with code {process.returncode}:\n{_last_words(log)}")
             process.kill()
+
+
+def _last_words(log: Path) -> str:
+    """The start of Go's report of a crash, which has the cause, or else the end of the log."""
+    text = log.read_text(errors="replace")
+    crash = re.search(r"^(panic:|fatal error:|F\d{4} )", text, re.MULTILINE)
+    return text[crash.start() :][:3000] if crash else text[-3000:]
 
 
 def _etcdctl(url: str, *words: str) -> subprocess.CompletedProcess[bytes]:
