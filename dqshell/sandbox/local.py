@@ -319,8 +319,8 @@ class Sandbox(SandboxRecord):
 
 
 def _random_id() -> int:
-    """A new id for a node. Real ones are 64 random bits, too; so they distinguish one sandbox from the next."""
-    return secrets.randbelow(2**64 - 2) + 2  # neither 0 nor BOOTSTRAP_ID
+    """A new id for a node. Real ones are random, too; so they distinguish one sandbox from the next."""
+    return secrets.randbits(64) | (1 << 60)  # always 16 hexadecimal digits, so that tables look the same each time
 
 
 def _state_of(node: SandboxNode, pid: int | None) -> str:

@@ -37,7 +37,7 @@ MOST_WORDS = {
     "vacuum": 60,
 }
 VARYING = [
-    (r"\b[0-9a-f]{13,16}\b( *\|)?", lambda found: "0123456789abcdef" + (" |" if found[1] else "")),
+    (r"\b[0-9a-f]{16}\b", "0123456789abcdef"),
     (r"\| +\d+\.\d+ +(?=\|)", lambda found: "| 0.5".ljust(len(found[0]))),
     (r"\b\d+(?:\.\d+)? (m?s)\b", r"1 \1"),
     (r" \([\d,]+ a second\)", ""),
