@@ -31,7 +31,7 @@ class Administrator:
 
     force      ignore safety checks
     view       the latest look at the cluster
-    done       descriptions of all changes so far, as they were planned
+    done       the part of `taken` that belongs to finished plans; the error of a failed plan names its own steps
     taken      the steps of plans, as they were really done
     approval   that of the latest plan; None before the first one
     is_proven  False if a node is given up although no quorum check has shown that the other voters can commit
@@ -124,6 +124,7 @@ class Administrator:
     def perform(self, plan: Plan) -> None:
         """Carry out a plan. Raises as `change.carry_out` does."""
         approval = self.approval_of(plan)
+        first = len(self.taken)
         if not carry_out(
             plan,
             self.target,
@@ -134,7 +135,7 @@ class Administrator:
             note=self.taken.append,
         ):
             self.is_proven = False
-        self.done += map(str, plan.steps)
+        self.done += self.taken[first:]
 
     def weigh(self, node: Member, weight: int) -> None:
         """Set a node's weight, or its drain marker. A node that does not answer needs none: it counts as down."""

@@ -7,7 +7,7 @@ from copy import copy
 from functools import partial
 
 from ...driver import VOTER, Listener
-from ...errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partly_done
+from ...errors import Cancelled, Error, LeaderElsewhere, Outcome, Partial, Refused, partly_done
 from ...system import clock
 from ...system.log import Logger
 from ...system.progress import ignore
@@ -66,6 +66,8 @@ def carry_out(
         _log.info("step %d is done: %s", number + 1, result)
         if isinstance(step, QuorumCheckStep) and not runner.is_proven:
             texts[number] = f"{result}, without the quorum check"
+        elif not isinstance(step, QuorumCheckStep):
+            texts[number] = result
         approval.advance_to(number + 1)
         note(result)
         listener.detail(f"done after {clock.monotonic() - begun:.2f} s: {result}")
@@ -73,10 +75,13 @@ def carry_out(
 
 
 def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[str] = ()) -> Error:
-    """The error as `partly_done`, with the steps around it. It may itself come from the middle of a step."""
+    """The error as `partly_done`, with the steps around it. It may come from the middle of the first of `left`."""
     inner = Partial("")
     if isinstance(error, Error) and error.partial is not None:
         inner = error.partial
+    if left and isinstance(error, Error) and error.outcome is Outcome.UNKNOWN:
+        in_doubt, *left = left
+        inner = inner._replace(unknown=joined(inner.unknown, in_doubt))
     return partly_done(error, Partial(joined(*done, inner.done), inner.unknown, joined(inner.left, *left)))
 
 
@@ -97,7 +102,10 @@ class _StepRunner:
             return self._check_quorum(step)
         if isinstance(step, TransferStep):
             leader = self._move_leadership(step)
-            return str(step) if leader == step.address else f"{leader} leads"
+            if leader == step.address:
+                return str(step)
+            self._listener.notice(f"{leader} leads, not {step.address} as planned")
+            return f"{leader} leads"
         if isinstance(step, AssignStep) and step.role != VOTER:
             self._free_from_leadership(step)
         check = partial(self._check_before_request, step)
@@ -161,6 +169,9 @@ class _StepRunner:
             leader, _ = transfer.move(
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, one_election=True
             )
+        except Withheld as error:  # the step is optional
+            self._listener.warning(f"the leadership was not moved: {error.message}")
+            return view.leader.address
         except LeaderElsewhere as error:
             if error.leader != view.leader.address:
                 raise

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.errors import Cancelled
 from dqshell.wire import messages
 from tests.cluster.approval.person import answer_yes
 from tests.facts import Facts
@@ -84,6 +85,15 @@ def test_a_later_step_is_not_done_after_a_change_of_the_voters(simulated):
     talk = answer_yes(simulated, "remove B --yes", on_text=join)
     assert (talk.code, talk.said) == (1, Facts("<F> has joined as a voter", "done before: check", "not done: remove"))
     assert simulated.state().voters == set("ABCF")
+
+
+def test_a_step_that_was_sent_before_an_interrupt_is_unknown(simulated):
+    def interrupt():
+        raise Cancelled
+
+    just_before(simulated, messages.Assign, interrupt)
+    talk = answer_yes(simulated, "drain A --yes")
+    assert (talk.code, talk.said) == (5, Facts("done before: move", "unknown: make", "not done: make <A> a spare"))
 
 
 def test_a_step_that_somebody_else_has_done_stops_nothing(simulated):
