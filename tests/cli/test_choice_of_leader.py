@@ -115,6 +115,26 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.timing
+def test_a_preferred_node_leads_only_after_its_substitute_has_lost_the_vote(
+    fresh_cluster: ClusterFactory, tmp_path: Path
+) -> None:
+    cluster = fresh_cluster(spares=1, latency_ms=STEADY_LATENCY_MS)
+    allowing_checks(cluster)
+    preferred, spare = cluster.addresses[0], cluster.addresses[3]
+    config = tmp_path / "config.toml"
+    config.write_text(f'[clusters.prod]\nservers = {json.dumps(cluster.addresses)}\npreferred_leaders = "{preferred}"')
+    assert run(cluster, "drain", "--yes", preferred).code == 0
+    cluster.stop(1)
+    cluster.start(1)
+    assert run(cluster, "transfer", "--yes", spare).code == 0
+    done = within("-C", "prod", "undrain", "--yes", "-f", "json", preferred, DQSHELL_CONFIG=str(config))
+    assert done.code == 0, done
+    assert f'"make {spare} a spare", "move the leadership to {preferred}"' in json.dumps(json.loads(done.stdout))
+    assert leader_of(cluster, [1, 2, 3]) == 1
+
+
+@pytest.mark.slow
 def test_a_quorum_check_does_not_leave_the_leadership_far_away(three: Sandbox) -> None:
     allowing_checks(three)
     leader, near, far = by_role(three)

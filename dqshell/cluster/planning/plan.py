@@ -334,13 +334,19 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
 
 
 def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
-    """Hand over before a voter is added, if a present one suits as well. `_promote_and_hand_over` has the reason."""
+    """Hand over only while there is no additional voter. `_promote_and_hand_over` has the reason.
+
+    So a present voter takes over, unless all of them should not lead. A better leader follows at the end.
+    """
     match steps:
         case [AssignStep() as promote, TransferStep() as transfer, demote] if promote.role == VOTER:
             planned = next(member for member in members if member.id == transfer.id)
             voter = best_leader(members)
-            if voter and not voter.drained and leader_class(voter, members) <= leader_class(planned, members):
-                return [TransferStep(voter.id, voter.address, transfer.source), promote, demote]
+            if voter is None or voter.drained or (voter.avoided and not planned.avoided):
+                return steps
+            steps = [TransferStep(voter.id, voter.address, transfer.source), promote, demote]
+            if not planned.avoided and leader_class(planned, members) < leader_class(voter, members):
+                steps.append(TransferStep(planned.id, planned.address, voter.id, is_optional=True))
     return steps
 
 

@@ -317,10 +317,10 @@ def test_undrain_gives_votes_before_it_takes_them_except_from_dead_nodes(words, 
         ({}, "lead 2, 1 V, 4 P"),
         ({"drained": True}, "1 V, lead 1, 4 P"),
         ({"avoided": "is in never_lead"}, "1 V, lead 1, 4 P"),
-        ({"preference": 1}, "1 V, lead 1, 4 P"),
+        ({"preference": 1}, "lead 2, 1 V, 4 P, lead 1"),
     ],
 )
-def test_a_substitute_hands_over_among_three_voters_unless_the_others_suit_less(others, steps):
+def test_a_substitute_hands_over_among_three_voters_unless_the_others_should_not_lead(others, steps):
     """Among four, the node that has just restarted may get too few votes, and nobody leads for seconds."""
     members = [one.changed(preference=0) for one in members_of("P V V V*")]
     members[1:3] = [one.changed(**others) for one in members[1:3]]
