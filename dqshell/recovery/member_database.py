@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -30,6 +31,8 @@ def copy_database(path: str) -> bytes:
                 memory.executescript("PRAGMA temp_store=MEMORY; VACUUM")
                 return _content_of(memory)
         except sqlite3.OperationalError as error:  # it is locked, or may not be read
+            if "readonly database" in str(error) and os.path.exists(f"{os.path.realpath(path)}-journal"):
+                raise OSError("it has an unfinished write, which the application undoes at its next start") from None
             raise OSError(str(error)) from None
         except (sqlite3.DatabaseError, UnicodeError):
             pass

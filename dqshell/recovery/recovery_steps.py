@@ -157,13 +157,15 @@ def _growing(recovery: Recovery) -> Iterator[str]:
     application = recovery.application
     first, *others = recovery.kept
     is_bare = recovery.target.owner.kind == BARE and not recovery.target.saved
+    has_only_moved = bool(recovery.moved) and not recovery.lost
     if application is PLAIN and is_bare:  # no program assigns the roles
         here = ("dqshell", "-s", first.address)
         for member in others:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
-        add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
-        yield f"Start new nodes, and add each with the id that it was started with: {add}"
-    else:
+        if not has_only_moved:
+            add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
+            yield f"Start new nodes, and add each with the id that it was started with: {add}"
+    elif not has_only_moved:
         # A node that joins through a stand-by waits forever, because only voters name the leader.
         how_to_add = f" in the application's usual way, and let them join through {first.address}"
         if command := application.add_command():

@@ -155,6 +155,11 @@ class Script:
         try:
             text = data.decode("utf-8")
         except UnicodeDecodeError as error:
+            from ..system.compression import is_compressed
+
+            if self._is_new and is_compressed(data):
+                advice = "Unpack it first, or in a pipe to dqshell."
+                raise UnreadableScript("the script is compressed", self._splitter.line, advice=advice) from None
             line = data.rfind(b"\n", 0, error.start) + 1
             if line:
                 yield from self.feed_bytes(data[:line])

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from dqshell.applications.lxd import LXD
+from dqshell.recovery.member_database import copy_database
 
 # The large row does not fit into the cache, so SQLite writes the changed pages before the commit.
 KILLED = """
@@ -41,6 +42,11 @@ def test_the_committed_members_are_found_and_no_file_is_changed(folder):
     before = {file: file.read_bytes() for file in folder.glob("local.db*")}
     assert LXD.look(str(folder.parent))["servers"] == "old.invalid:8443"
     assert {file: file.read_bytes() for file in folder.glob("local.db*")} == before
+
+
+def test_an_archive_says_why_it_cannot_copy_the_file(folder):
+    with pytest.raises(OSError, match="unfinished write"):
+        copy_database(str(folder / "local.db"))
 
 
 def test_a_recovery_keeps_the_committed_members_for_its_undo(folder):

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import bz2
+import gzip
+import lzma
 import os
 import socket
 import threading
@@ -209,6 +212,12 @@ def test_a_script_that_ends_inside_a_transaction_has_not_applied_it(cluster: San
     assert done.code == 1
     assert done.first == Facts("error", "inside a transaction", "not applied")
     assert dqshell("-s", cluster.addresses[0], database, "SELECT count(*) FROM t").stdout == "0\n"
+
+
+@pytest.mark.parametrize("module", [bz2, gzip, lzma], ids=lambda module: module.__name__)
+def test_a_compressed_script_is_not_blamed_on_its_encoding(module, cluster: Sandbox, database: str) -> None:
+    done = within("-s", cluster.addresses[0], database, stdin=module.compress(b"SELECT 1;\n"))
+    assert (done.code, done.stdout, done.stderr) == (1, "", Facts("is compressed", "Unpack"))
 
 
 def test_files_that_cannot_be_read_are_named(cluster: Sandbox, database: str, tmp_path: Path) -> None:
