@@ -158,7 +158,7 @@ class Script:
             from ..system.compression import is_compressed
 
             if self._is_new and is_compressed(data):
-                advice = "Unpack it first, or in a pipe to dqshell."
+                advice = "Unpack it first. You can pipe the result to dqshell."
                 raise UnreadableScript("the script is compressed", self._splitter.line, advice=advice) from None
             line = data.rfind(b"\n", 0, error.start) + 1
             if line:
