@@ -336,7 +336,8 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
 def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
     """Hand over only while there is no additional voter. `_promote_and_hand_over` has the reason.
 
-    So a present voter takes over, unless all of them should not lead. A better leader follows at the end.
+    So a present voter takes over, unless all of them should not lead. A better leader follows at the end, but only
+    among three voters, where it needs no other vote than that of the old one.
     """
     match steps:
         case [AssignStep() as promote, TransferStep() as transfer, demote] if promote.role == VOTER:
@@ -345,7 +346,8 @@ def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
             if voter is None or voter.drained or (voter.avoided and not planned.avoided):
                 return steps
             steps = [TransferStep(voter.id, voter.address, transfer.source), promote, demote]
-            if not planned.avoided and leader_class(planned, members) < leader_class(voter, members):
+            is_better = not planned.avoided and leader_class(planned, members) < leader_class(voter, members)
+            if is_better and Standing(members).voters <= 3:
                 steps.append(TransferStep(planned.id, planned.address, voter.id, is_optional=True))
     return steps
 

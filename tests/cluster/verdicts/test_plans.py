@@ -327,6 +327,12 @@ def test_a_substitute_hands_over_among_three_voters_unless_the_others_should_not
     assert brief(undrain(members, members[0], {1: VOTER, 4: SPARE})) == steps
 
 
+def test_among_five_voters_undrain_risks_no_election_for_a_preferred_node():
+    members = members_of("P V V V V V*")
+    members[0] = members[0].changed(preference=0)
+    assert brief(undrain(members, members[0], {1: VOTER, 6: SPARE})) == "lead 2, 1 V, 6 P"
+
+
 @pytest.mark.parametrize("command", ["drain 1", "remove 1", "S 1"])
 def test_a_plan_is_made_anew_for_the_members_as_they_are_now(command):
     plan, _ = plan_of("V* V V", command)
