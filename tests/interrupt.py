@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 from contextlib import contextmanager
+from threading import get_ident
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -46,6 +47,8 @@ class Interrupt(interrupts._Signals):
 
     @property
     def noted(self) -> float:
+        if get_ident() != self.thread:  # such as a late probe for the leader, which leaves interrupts alone
+            return self._noted
         self._left -= 1
         if self._left == 0:
             self.came = True
