@@ -336,8 +336,8 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
 def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
     """Hand over only while there is no additional voter. `_promote_and_hand_over` has the reason.
 
-    So a present voter takes over, unless all of them should not lead. A better leader follows at the end, but only
-    among three voters, where it needs no other vote than that of the old one.
+    So another voter takes over first, if there is one that may lead. If the returning node suits better, it gets the
+    leadership at the end. That is safe only among three voters, where the old leader's vote is enough to elect it.
     """
     match steps:
         case [AssignStep() as promote, TransferStep() as transfer, demote] if promote.role == VOTER:
