@@ -39,15 +39,15 @@ class Member(NamedTuple):
         """The options by which dqshell appears as this member."""
         return ["--cert", str(self.home / "server.crt"), "--key", str(self.home / "server.key")]
 
-    def lxc(self, *words: str, input: str = "") -> None:
-        self.run("lxc", *words, input=input)
+    def lxc(self, *words: str, input: str = "") -> str:
+        return self.run("lxc", *words, input=input)
 
-    def run(self, *words: str, input: str = "") -> None:
+    def run(self, *words: str, input: str = "") -> str:
         env = {**os.environ, "LXD_DIR": str(self.home), "HOME": str(self.home.parent)}
-        _succeed(words, env, input)
+        return _succeed(words, env, input)
 
 
-def _succeed(words: Sequence[str], env: dict[str, str], input: str = "", seconds: float = 60) -> None:
+def _succeed(words: Sequence[str], env: dict[str, str], input: str = "", seconds: float = 60) -> str:
     """Run a program of others. What fails before dqshell comes into play is the machine's fault: nothing is tested."""
     try:
         done = subprocess.run(words, input=input, env=env, capture_output=True, text=True, timeout=seconds, check=False)
@@ -55,10 +55,23 @@ def _succeed(words: Sequence[str], env: dict[str, str], input: str = "", seconds
         pytest.skip(f"this machine cannot do it: '{' '.join(words)}' took longer than {seconds:g} s")
     if done.returncode != 0:
         pytest.skip(f"this machine cannot do it: '{' '.join(words)}' failed: {_last_words(done.stderr)}")
+    return done.stdout
 
 
 def _last_words(text: str) -> str:
     return " ".join(text.split()[-40:]) or "(without a word)"
+
+
+def lxd_release() -> str:
+    """The release of the lxd on PATH, such as "5.0.2"; "" if there is none."""
+    if shutil.which("lxd") is None:
+        return ""
+    return subprocess.run(["lxd", "--version"], capture_output=True, text=True, check=False).stdout.strip()
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if config.getoption("markexpr") == "peers" and (release := lxd_release()):
+        terminalreporter.line(f"LXD {release} ({shutil.which('lxd')})")
 
 
 def demand_lxd() -> None:
@@ -95,11 +108,9 @@ def form_lxd_cluster(members: list[Member]) -> Member:
     first = members[0]
     for member in members:
         member.run("lxd", "waitready", "--timeout", "50")
-    first.lxc("config", "set", "core.https_address", first.address)
-    first.lxc("config", "set", "core.trust_password", "secret")
+    first.lxc("config", "set", f"core.https_address={first.address}")
     first.lxc("cluster", "enable", "m1")
     for number, member in enumerate(members[1:], 2):
-        first.lxc("cluster", "add", f"m{number}")
         member.run("lxd", "init", "--preseed", input=lxd_preseed(number, member, first))
     return first
 
@@ -125,6 +136,8 @@ def start_process(words: list[str], log: Path, **variables: str) -> subprocess.P
 
 
 def lxd_preseed(number: int, member: Member, first: Member) -> str:
+    """What lets a member join, with a new token from `first`."""
+    token = first.lxc("cluster", "add", "--quiet", f"m{number}").split()[-1]
     return f"""\
 cluster:
   enabled: true
@@ -132,7 +145,7 @@ cluster:
   server_address: {member.address}
   cluster_address: {first.address}
   cluster_certificate_path: {first.home / "cluster.crt"}
-  cluster_password: secret
+  cluster_token: {token}
 """
 
 

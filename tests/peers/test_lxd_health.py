@@ -82,12 +82,7 @@ def members(tmp_path, free_port):
     demand_lxd()
     members = Cluster(tmp_path, free_port)
     try:
-        first = members.start(1)
-        first.lxc("config", "set", "core.https_address", first.address)
-        first.lxc("config", "set", "core.trust_password", "secret")
-        first.lxc("cluster", "enable", "m1")
-        for number in (2, 3):
-            members.join(number, first)
+        members.form(3)
         wait_until(members.can_lose_a_member, "LXD is not green")
         yield members
     finally:

@@ -15,7 +15,7 @@ import yaml
 
 from tests.addresses import NOBODY
 from tests.cli.program import within
-from tests.peers.conftest import Member, demand_lxd, lxd_daemon, lxd_preseed
+from tests.peers.conftest import Member, demand_lxd, form_lxd_cluster, lxd_daemon, lxd_preseed
 from tests.sandbox.conftest import eventually
 
 if TYPE_CHECKING:
@@ -146,9 +146,12 @@ class LxdMembers:
         member.run("lxd", "waitready", "--timeout", "50")
         return member
 
+    def form(self, size: int) -> Member:
+        """Start so many members, and make one cluster of them. Returns the first."""
+        return form_lxd_cluster([self.start(number) for number in range(1, size + 1)])
+
     def join(self, number: int, first: Member) -> None:
         member = self.start(number)
-        first.lxc("cluster", "add", f"m{number}")
         member.run("lxd", "init", "--preseed", input=lxd_preseed(number, member, first))
 
     def kill_all(self) -> None:
@@ -161,7 +164,7 @@ class LxdMembers:
 def lxc(member: Member, *words: str) -> None:
     """What fails here is dqshell's fault, and not the machine's."""
     env = {**os.environ, "LXD_DIR": str(member.home), "HOME": str(member.home.parent)}
-    done = subprocess.run(["lxc", *words], env=env, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(["lxc", *words], input="", env=env, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stderr
 
 
@@ -169,12 +172,7 @@ def test_one_of_three_members_of_lxd_goes_on(tmp_path: Path, free_port: int) -> 
     demand_lxd()
     members = LxdMembers(tmp_path, free_port)
     try:
-        first = members.start(1)
-        first.lxc("config", "set", "core.https_address", first.address)
-        first.lxc("config", "set", "core.trust_password", "secret")
-        first.lxc("cluster", "enable", "m1")
-        members.join(2, first)
-        members.join(3, first)
+        first = members.form(3)
         first.lxc("profile", "create", "kept")
         members.kill_all()
         left = members.running[3]
@@ -207,12 +205,7 @@ def test_a_stand_by_of_lxd_goes_on(tmp_path: Path, free_port: int) -> None:
     demand_lxd()
     members = LxdMembers(tmp_path, free_port)
     try:
-        first = members.start(1)
-        first.lxc("config", "set", "core.https_address", first.address)
-        first.lxc("config", "set", "core.trust_password", "secret")
-        first.lxc("cluster", "enable", "m1")
-        for number in (2, 3, 4):
-            members.join(number, first)
+        first = members.form(4)
         first.lxc("profile", "create", "kept")
         everyone = dict(members.running)
         newest = last_entry(first)
@@ -248,12 +241,7 @@ def test_an_address_in_lxds_database_is_mended_while_all_members_are_stopped(tmp
         return done.stdout
 
     try:
-        first = members.start(1)
-        first.lxc("config", "set", "core.https_address", first.address)
-        first.lxc("config", "set", "core.trust_password", "secret")
-        first.lxc("cluster", "enable", "m1")
-        members.join(2, first)
-        members.join(3, first)
+        first = members.form(3)
         right = nodes(first, "SELECT name, address FROM nodes ORDER BY id")
         nodes(first, f"UPDATE nodes SET address = '{NOBODY}' WHERE name = 'm3'")
         members.kill_all()

@@ -1,7 +1,7 @@
 """Play scenes with dqshell, and by hand if that harms the cluster: dqshell must never do worse.
 
 Patterns choose the scenes by their names, as in 'upgrade/*/tour', 'lxd/4/*' or 'mistakes/*'; --list shows the names.
-Those of lxd need root and what ./dev peers installs; those of incus also need incus and incusd on PATH. The exit code
+Those of lxd need root, and run the lxd and lxc on PATH; those of incus also need incus and incusd. The exit code
 is 1 if dqshell did worse than the twin, if a command ended otherwise than expected, or if no scene could be played.
 """
 
@@ -26,6 +26,7 @@ from tabulate import tabulate
 
 from tests.aftermath.client import Failure
 from tests.conftest import ROOT
+from tests.peers.conftest import lxd_release
 
 from . import clients, looking, lxd, mistakes, upgrades
 from .harm import Harm
@@ -142,6 +143,8 @@ def main(arguments: list[str]) -> int:
             print("The scenes that have begun are being finished.", flush=True)
     verdicts = Counter(report.verdict for report in reports)
     print(f"\n{len(reports)} of {len(names)} scenes were played, in {time.monotonic() - begun:.0f} s")
+    if any(report.name.startswith("lxd/") for report in reports):
+        print(f"The release of LXD was {lxd_release()}.")
     for verdict in SOUND, BOTH_FAIL, WORSE, MISBEHAVED:
         print(f"{verdicts[verdict]:5} {verdict}")
     if options.both:

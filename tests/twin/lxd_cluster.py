@@ -27,6 +27,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 _PATIENCE = 120.0  # seconds for each step
+_EMPTY_INSTANCE = {
+    "source": {"type": "none"},
+    "config": {"security.privileged": "true"},
+    "devices": {"root": {"type": "disk", "path": "/", "pool": "pool"}},
+}
 
 
 @dataclass(frozen=True)
@@ -71,13 +76,19 @@ class Member:
                 connection.sock = socket.socket(socket.AF_UNIX)
                 connection.sock.settimeout(60)
                 connection.sock.connect(str(self.home / "unix.socket"))
-                connection.request(method, path, json.dumps(body) if body else None)
+                connection.request(
+                    method, path, json.dumps(body) if body else None, {"Content-Type": "application/json"}
+                )
                 answer = json.load(connection.getresponse())
         except (OSError, ValueError, http.client.HTTPException) as error:
             raise Damage(f"{self.name} does not answer {method} {path}: {error}") from error
         if answer["type"] == "error":
             raise Damage(f"{self.name} refuses {method} {path}: {answer['error']}")
         return answer["metadata"]
+
+    def names_of(self, collection: str) -> set[str]:
+        """The names of all "profiles" or "instances". Some releases add the project to their URLs."""
+        return {url.partition("?")[0].rpartition("/")[2] for url in self.ask("GET", f"/1.0/{collection}")}
 
     def sql(self, query: str) -> Any:
         answer = self.ask("POST", "/internal/sql", {"database": "global", "query": query})
@@ -124,9 +135,13 @@ class Cluster:
         listed = {one["server_name"]: one for one in self.first.ask("GET", "/1.0/cluster/members?recursion=1")}
         return {member: listed[member.name] for member in self.members}
 
-    def with_role(self, role: str) -> list[Member]:
-        """The members that are a "database-leader", a "database" (a voter), or a "database-standby"."""
-        return [member for member, listed in self._listed().items() if role in listed["roles"]]
+    def with_role(self, *roles: str) -> list[Member]:
+        """The members that have one of these roles."""
+        return [member for member, listed in self._listed().items() if set(roles) & set(listed["roles"])]
+
+    def voters(self) -> list[Member]:
+        """LXD 6 has renamed the role, and does not list it for the leader."""
+        return self.with_role("database", "database-voter", "database-leader")
 
     def offline(self) -> list[str]:
         return [member.name for member, listed in self._listed().items() if listed["status"] != "Online"]
@@ -134,14 +149,14 @@ class Cluster:
     def wait_until_settled(self) -> None:
         wait_for(lambda: not self.offline(), "members stay offline")
         voters = 3 if len(self.members) > 2 else 1
-        wait_for(lambda: len(self.with_role("database")) >= voters, "a voter is missing")
+        wait_for(lambda: len(self.voters()) >= voters, "a voter is missing")
 
     def keep_writing(self, ended: threading.Event) -> None:
         """Create profiles, through each member in turn."""
         for number in count():
             with suppress(Damage):
                 self.members[number % len(self.members)].ask("POST", "/1.0/profiles", {"name": f"p{number}"})
-                self._confirmed.add(f"/1.0/profiles/p{number}")
+                self._confirmed.add(f"p{number}")
             if ended.wait(0.5):
                 return
 
@@ -149,19 +164,22 @@ class Cluster:
         """Raise Damage unless all members are online, an instance can be placed, and no profile is lost."""
         if offline := self.offline():
             raise Damage(f"these members are offline: {', '.join(offline)}")
+        # Not with `lxc init`: just after a start, that can miss the end of the operation, and hang.
+        operation = self.first.ask("POST", "/1.0/instances", {"name": instance, **_EMPTY_INSTANCE})
         try:
-            self.first.client(f"init --empty {instance} --storage pool --config security.privileged=true")
+            if problem := self.first.ask("GET", f"/1.0/operations/{operation['id']}/wait")["err"]:
+                raise Damage(f"no instance is made: {problem}")
         except Damage as error:
-            if "Operation not found" not in str(error):  # just after a start, the client can lose track of it
+            if "Operation not found" not in str(error):  # a member that has just started clears its operations
                 raise
-        wait_for(lambda: f"/1.0/instances/{instance}" in self.first.ask("GET", "/1.0/instances"), "no instance is made")
+        wait_for(lambda: instance in self.first.names_of("instances"), "no instance is made")
         confirmed = set(self._confirmed)  # the writer may still be at work
-        if lost := confirmed - set(self.first.ask("GET", "/1.0/profiles")):
+        if lost := confirmed - self.first.names_of("profiles"):
             raise Damage(f"{len(lost)} of {len(confirmed)} confirmed profiles are lost")
 
     def check_aftermath(self) -> None:
         """Raise Damage unless the cluster works after a snapshot on each voter and a restart of all members."""
-        before = {member: member.snapshots() for member in self.with_role("database")}
+        before = {member: member.snapshots() for member in self.voters()}
         [leader] = self.with_role("database-leader")
 
         def write() -> bool:
