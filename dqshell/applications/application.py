@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 from typing import Any, ClassVar
 
 from ..config import servers
@@ -14,7 +15,7 @@ from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError
 from ..system.shell_command import shell_command
-from .facts import Identities, Listed, Recovered, Tables, UpgradeRequest
+from .facts import Identities, Listed, Patch, Recovered, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
@@ -76,6 +77,11 @@ class Application:
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
     keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists
+    removal_effect: ClassVar[str] = ""  # a sentence about what else the removal of a lost member deletes
+
+    in_memory: ClassVar[str] = ""  # why it must restart after a restore; continues a sentence that begins with `title`
+    cached_tables: ClassVar[tuple[str, ...]] = ()  # patterns for the tables in which it overlooks changes by others
+    patches: ClassVar[tuple[Patch, ...]] = ()  # those that are known to work when they are repeated
 
     # Its files on this machine.
 
@@ -183,6 +189,10 @@ class Application:
         """The members according to the application's files beside a data directory. Raises OSError."""
         return []
 
+    def start_obstacle(self, files: Folder) -> tuple[str, str]:
+        """What in its files beside a data directory may keep it from starting, and the cure; both "" if nothing."""
+        return "", ""
+
     def certificates_here(self) -> list[Listed]:
         """The members whom its files in `home` trust, each with a `certificate` or a `fingerprint`. Raises OSError."""
         return [member for member in self.local_members(Folder(self.data_directory(self.home))) if member.certificate]
@@ -202,6 +212,18 @@ class Application:
         if self.own_table and self.own_table in tables:
             return 2
         return 1
+
+    def uses(self, database: str) -> bool:
+        """Whether it keeps data in a database of this name."""
+        return database == self.database
+
+    def caches(self, table: str) -> bool:
+        """Whether it notices a change that others make in this table only when it restarts."""
+        return any(fnmatchcase(table, pattern) for pattern in self.cached_tables)
+
+    def data_elsewhere(self, tables: Collection[str]) -> str:
+        """If its own database has these tables: a sentence saying that most data is outside dqlite, or else ""."""
+        return ""
 
     def is_noise(self, table: str, changed: Iterable[str]) -> bool:
         """Whether the application changes these columns all the time, as with heartbeats."""
@@ -267,15 +289,31 @@ class Application:
         """Its own command for a recovery, if `dqshell recover` must not do it. `directory`: "" for the usual one."""
         return ""
 
+    def repeat_patches_command(self, patches: Sequence[Patch]) -> str:
+        """The command after which a member applies these of its `patches` again, at its next start."""
+        return ""
+
     # Advice for a running cluster.
 
     def how_to_run(self, command: str, member: str = "one of the members") -> str:
         """The end of a sentence for a command of its `tool`, which talks to the daemon of the machine that it is on."""
         return f"go to {member}, and run: {command}"
 
+    def how_to_add(self) -> str:
+        """The same for `add_command`."""
+        return self.how_to_run(self.add_command())
+
     def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
         """The same for `remove_command`."""
         return self.how_to_run(self.remove_command(name, address, is_lost), "another member")
+
+    def how_to_restart_all(self, at_once: bool = False) -> str:
+        """The end of a sentence that says to restart every member, with the commands on lines of their own."""
+        order = "on all members at the same time" if at_once else "on each member in turn"
+        places = [self.home] if self.home else self.directories  # which tell how it is installed
+        commands = dict.fromkeys(self.service(place).with_quorum().restart for place in places)
+        choice = ", with the line that suits its installation" if len(commands) > 1 else ""
+        return "\n  ".join([f"restart {self.title} {order}{choice}:", *commands])
 
     def about_roles(self) -> str:
         """How to influence who votes, if it `manages` the members."""

@@ -96,6 +96,7 @@ class Listed:
     row: int = 0  # its id in the application's table
     silence: float | None = None  # seconds since it last answered a heartbeat, by the leader's clock
     state: MemberState = MemberState()  # whether it is evacuated or offline, and its failure domain
+    role: int | None = None  # its role in dqlite, if the list has a copy of that
 
     @property
     def is_overdue(self) -> bool:
@@ -180,6 +181,17 @@ class Identities:
 
 
 @dataclass(frozen=True)
+class Patch:
+    """A change of the data that an application makes only once, in an upgrade. Each member notes that it is done."""
+
+    name: str
+    since_schema: int  # the first version of the schema whose releases have it
+    needed_to: str  # what the application cannot do without it
+    tables: tuple[str, ...]  # those that the query reads
+    is_missing_sql: str  # tells whether a database lacks the change
+
+
+@dataclass(frozen=True)
 class Recovered:
     """A recovery, as far as an application must know it."""
 
@@ -188,6 +200,7 @@ class Recovered:
     lost: Sequence[StoredMember]  # the members that are left out
     moved: Sequence[StoredMember]  # the remaining members that have a new address
     names: Mapping[int, str]  # the application's names for all of them, by id
+    former_directory: str = ""  # where the data stays as it was before the recovery
 
     def name(self, member: StoredMember) -> str:
         """The application's name for a member, or a placeholder."""

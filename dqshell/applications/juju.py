@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import ipaddress
 import os
-from collections.abc import Sequence
+import re
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from ..config import servers
@@ -22,6 +23,7 @@ from .facts import Listed, MemberState, Phase, Tables
 from .member_files import MemberFiles, app_files, lasting_app_files
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
+_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _ALIVE, _DYING, _DEAD = 0, 1, 2  # in controller_node.life_id
 _PHASES = {_ALIVE: Phase.IN_SERVICE, _DYING: Phase.LEAVING}
 
@@ -59,9 +61,12 @@ class Juju(Application):
         "secret_backend_config.content",
         "cloud_credential_attribute.value",
         "controller.system_identity",
+        "autocert_cache.data",
+        "model_migration.target_macaroons",
     )
     member_tables = ("controller_node",)
     model_tables = ("model", "user")
+    in_memory = "remembers how far it has read change_log, which a restore sets back, so it would overlook changes"
 
     @property
     def description(self) -> str:
@@ -77,6 +82,14 @@ class Juju(Application):
         except ConfigurationError as error:
             raise Absent(error.message) from None
         return {"servers": listed, "transport": "tls", **_find_key_pair(directory)}
+
+    def uses(self, database: str) -> bool:
+        return database == self.database or _UUID.fullmatch(database) is not None
+
+    def data_elsewhere(self, tables: Collection[str]) -> str:
+        if "lease" not in tables or "controller_node" in tables or "model" in tables:
+            return ""
+        return "these tables are those of Juju 3, which keeps only leases in dqlite, and all other data in MongoDB"
 
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "controller_node", "controller_id dqlite_node_id"):
@@ -121,6 +134,16 @@ class Juju(Application):
 
     def how_to_run(self, command: str, member: str = "") -> str:
         return super().how_to_run(command, "the machine from which you manage Juju")
+
+    def how_to_add(self) -> str:
+        add = shell_command("juju", "add-unit", "-m", "controller", "controller")
+        return f"use `juju enable-ha` with Juju 3. With Juju 4, {self.how_to_run(add)}"
+
+    def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
+        return super().how_to_remove(name or "MACHINE", address, is_lost)  # Juju 3 does not tell the names
+
+    def how_to_restart_all(self, at_once: bool = False) -> str:
+        return "restart jujud on all controllers, one at a time"
 
 
 def _is_loopback(address: str) -> bool:

@@ -110,6 +110,10 @@ class _Canonical(Kubernetes):
     def add_command(self) -> str:
         return tool_command("k8s", "get-join-token")
 
+    def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
+        """Its command takes the member's name, which only its other cluster, k8sd, knows."""
+        return self.how_to_run(tool_command("k8s", "remove-node", *force_if(is_lost), "NAME"), "another member")
+
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         command = shell_command("dqshell", "-C", "k8sd", "inspect")
         yield f"Canonical Kubernetes has a second cluster. For its command, run: {command}"

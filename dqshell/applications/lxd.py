@@ -12,18 +12,16 @@ It acts as the leader only if that copy says voter (gateway.go, isLeader). Other
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
 from time import time
-from typing import TYPE_CHECKING, Any, ClassVar
-from urllib.parse import quote
+from typing import Any, ClassVar
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
-from ..data_directory.files import Folder, neighbour
+from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
-from ..system.shell_command import shell_command, tool_command
+from ..system.shell_command import exact_command, shell_command, tool_command
+from . import local_db
 from .application import Application, has_columns
 from .facts import (
     CertificateLink,
@@ -32,6 +30,7 @@ from .facts import (
     Identities,
     Listed,
     MemberState,
+    Patch,
     Phase,
     Recovered,
     Tables,
@@ -41,10 +40,7 @@ from .facts import (
 from .member_files import MemberFiles
 from .services import Service, lxd_service
 
-if TYPE_CHECKING:
-    import sqlite3
-
-_LOCAL = "local.db"
+_LOCAL = local_db.NAME
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
 _PENDING_STATE = 1  # in nodes.state
 _PHASES = {0: Phase.IN_SERVICE, _PENDING_STATE: Phase.IN_SERVICE, 2: Phase.EVACUATED}  # by nodes.state
@@ -52,6 +48,8 @@ _MEMBER_IDENTITY_TYPE = 3  # in identities.type
 _OFFLINE_THRESHOLD_SECONDS = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _MIN_CONTROL_PLANE_MEMBERS = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
+
+_INSTANCES_SQL = "SELECT n.name AS member, i.name FROM instances i JOIN nodes n ON n.id = i.node_id"
 
 _LINK = CertificateLink("identities_certificates", "identity_id", "certificate_id", certificates="certificates")
 _IDENTITIES = Identities(
@@ -113,6 +111,9 @@ class _Family(Application):
     has_roles = True
     has_member_states = True
     takes_in_again = True
+    removal_effect = "Removing a member deletes the records of its instances and volumes."
+    in_memory = "keeps its present settings and trusted clients in memory, and may write those settings back"
+    cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
 
     admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
     phases: ClassVar[Mapping[int, Phase]] = _PHASES
@@ -125,10 +126,13 @@ class _Family(Application):
         path = f"{directory}/database/{_LOCAL}"
         demand(path)
         try:
-            members = [address for _, address, _, _ in _raft_nodes(path) if address not in _NOT_CLUSTERED]
+            members = [address for _, address, _, _ in local_db.raft_nodes(path) if address not in _NOT_CLUSTERED]
         except OSError as error:
             raise Absent(f"{path}: {error}") from None
         if not members or not exists(f"{directory}/cluster.crt"):
+            fault, cure = self.start_obstacle(Folder(self.data_directory(directory)))
+            if fault:
+                raise Absent(f"{directory}: not clustered, but {fault}", advice=cure)
             read = shell_command("dqshell", "-C", self.name, "inspect")
             copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
             raise Absent(
@@ -139,19 +143,35 @@ class _Family(Application):
 
     def own_address(self, files: Folder) -> str:
         try:
-            with _local_file(files) as path:
-                rows = _query(path, "SELECT value FROM config WHERE key = 'cluster.https_address'")
+            with local_db.opened(files) as path:
+                rows = local_db.query(path, "SELECT value FROM config WHERE key = 'cluster.https_address'")
         except OSError:
             return ""
         return str(rows[0][0]) if rows else ""
 
     def local_members(self, files: Folder) -> list[Listed]:
-        with _local_file(files) as path:
-            return [Listed(name, address, id) for id, address, _, name in _raft_nodes(path)]
+        with local_db.opened(files) as path:
+            return [Listed(name, address, id, role=role) for id, address, role, name in local_db.raft_nodes(path)]
+
+    def start_obstacle(self, files: Folder) -> tuple[str, str]:
+        """With a row in raft_nodes, LXD 5.21 and 6 refuse to start without a cluster, and 5.0 claims to have one."""
+        try:
+            addresses = [member.address for member in self.local_members(files)]
+        except OSError:
+            return "", ""
+        if addresses != ["1"]:
+            return "", ""
+        path = local_db.path_of(files.path) if files.path else f"database/{_LOCAL}"
+        command = shell_command("sqlite3", path, "DELETE FROM raft_nodes WHERE address = 1")
+        fault = (
+            f"raft_nodes in {_LOCAL} has a row, as `recover` of dqshell up to 0.6.0 left it, so {self.title} takes "
+            "itself for clustered, and may not start"
+        )
+        return fault, f"Stop {self.title}, and run this before you start it again:\n  {command}"
 
     def certificates_here(self) -> list[Listed]:
-        path = _local_db_of(self.data_directory(self.home))
-        rows = _query(path, "SELECT name, fingerprint FROM certificates")  # local.db has only those of members
+        path = local_db.path_of(self.data_directory(self.home))
+        rows = local_db.query(path, "SELECT name, fingerprint FROM certificates")  # local.db has only those of members
         return [Listed(str(name), "", fingerprint=str(fingerprint)) for name, fingerprint in rows]
 
     def members_sql(self, tables: Tables) -> str:
@@ -214,9 +234,13 @@ class _Family(Application):
         return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
 
     def how_to_forget(self, member: Listed, is_lost: bool) -> str:
-        """Delete the row of a pending member, for which `cluster remove` finds no such member."""
-        sql = f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING_STATE}"
-        return f"run: {self.dqshell(self.database, sql)}"
+        """`cluster remove` does not find a pending member, so that state is ended first.
+
+        Deleting the row instead would leave the member's identity, with which LXD 6 never lets that name join again.
+        """
+        sql = f"UPDATE nodes SET state = 0 WHERE id = {member.row} AND state = {_PENDING_STATE}"
+        remove = self.remove_command(member.name, member.address, is_lost=True)
+        return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
         # The other members answer "Not leader" to this command. They pass all others on that we suggest.
@@ -239,31 +263,31 @@ class _Family(Application):
         """Write the new members into local.db, as the application's own recovery does.
 
         After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the application
-        refuses `cluster list`, `add` and `remove`.
+        refuses `cluster list`, `add` and `remove`. A server without a cluster must have no row: see `start_obstacle`.
         """
-        path = _local_db_of(recovery.directory)
-        if os.path.exists(_journal_of(path)):
-            with _connect(path, "rw") as local:
-                local.execute("SELECT count(*) FROM sqlite_master")  # rolls back what a killed application has left
-        shutil.copy2(path, path + mark)
-        status = os.stat(path)
-        os.chown(path + mark, status.st_uid, status.st_gid)  # `copy2` does not copy the owner
+        path = local_db.path_of(recovery.directory)
         rows = [(member.id, member.address, member.role, recovery.names.get(member.id, "")) for member in recovery.kept]
-        _replace_raft_nodes(path, rows)
+        if _is_unclustered(recovery):
+            present = local_db.raft_nodes(path)
+            rows = [(id, address, role, name) for id, address, role, name in present if address not in _NOT_CLUSTERED]
+            if rows == present:
+                return []
+        local_db.keep_copy(path, mark)
+        local_db.replace_raft_nodes(path, rows)
         return [path]
 
     def restore_files(self, directory: str, mark: str) -> None:
-        path = _local_db_of(directory)
+        path = local_db.path_of(directory)
         if os.path.exists(path + mark):
-            _replace_raft_nodes(path, _raft_nodes(path + mark))
+            local_db.replace_raft_nodes(path, local_db.raft_nodes(path + mark))
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         first = recovery.kept[0]
         homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(recovery.directory) for home in homes):
-            folder = "database" if os.path.exists(_local_db_of(recovery.directory)) else self.data
+            folder = "database" if os.path.exists(local_db.path_of(recovery.directory)) else self.data
             yield f"If this is a copy, put it back on {recovery.named(first)} as {folder} in {' or '.join(homes)}."
-        if not is_corrected:
+        if not is_corrected and not _is_unclustered(recovery):
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
             command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
             yield f"Run there, while it is stopped: {command}"
@@ -271,11 +295,35 @@ class _Family(Application):
     def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
-            yield f"Run this at once, before {self.title} adds the lost member again: {remove}"
+            yield f"{self.removal_effect} Run this at once, before {self.title} adds the lost member again: {remove}"
+        if recovery.lost and recovery.former_directory:
+            read = exact_command("dqshell", "--directory", recovery.former_directory, self.database, _INSTANCES_SQL)
+            yield f"The deleted records stay in the files from before the recovery. This lists the instances: {read}"
 
 
 class _Lxd(_Family):
     admin = ("lxd",)
+    patches = (
+        Patch(
+            "storage_set_volume_uuid_v2",
+            since_schema=73,
+            needed_to="make snapshots",
+            tables=("storage_volumes", "storage_volumes_config"),
+            is_missing_sql="SELECT EXISTS (SELECT id FROM storage_volumes "
+            "EXCEPT SELECT storage_volume_id FROM storage_volumes_config WHERE key = 'volatile.uuid')",
+        ),
+        Patch(
+            "cluster_config_volatile_uuid",
+            since_schema=75,
+            needed_to="change settings",
+            tables=("config",),
+            is_missing_sql="SELECT NOT EXISTS (SELECT 1 FROM config WHERE key = 'volatile.uuid')",
+        ),
+    )
+
+    def repeat_patches_command(self, patches: Sequence[Patch]) -> str:
+        names = ", ".join(text_literal(patch.name) for patch in patches)
+        return f'{tool_command(*self.admin, "sql", "local")} "DELETE FROM patches WHERE name IN ({names})"'
 
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
         voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
@@ -295,6 +343,10 @@ class _Incus(_Family):
         if not losing:
             return ""
         return f"{' and '.join(losing)} cannot vote with the role database-client"
+
+
+def _is_unclustered(recovery: Recovered) -> bool:
+    return recovery.kept[0].address in _NOT_CLUSTERED and not recovery.lost
 
 
 def _certificate_sql(tables: Tables) -> str:
@@ -343,73 +395,6 @@ def _failure_domain_sql(tables: Tables) -> str:
         name = "(SELECT name FROM nodes_failure_domains WHERE id = n.failure_domain_id)"
     # Members without one share the domain 0, which `cluster list` calls "default".
     return f"coalesce(failure_domain_id, 0), coalesce({name}, failure_domain_id, 'default')"
-
-
-def _local_db_of(directory: str) -> str:
-    """The local.db of a data directory."""
-    return neighbour(directory, _LOCAL)
-
-
-@contextmanager
-def _local_file(files: Folder) -> Iterator[str]:
-    """The path of a data directory's local.db, or of a copy if that is in an archive. Raises OSError."""
-    if files.path:
-        yield _local_db_of(files.path)
-        return
-    from ..system.scratch_folder import scratch_folder
-
-    with files.open(_Family.beside) as packed, scratch_folder() as folder:
-        path = os.path.join(folder, _LOCAL)
-        with open(path, "wb") as copy:
-            shutil.copyfileobj(packed, copy)
-        yield path
-
-
-def _raft_nodes(path: str) -> list[tuple[int, str, int, str]]:
-    """Id, address, role and name of each member in a local.db, voters first. Raises OSError."""
-    rows = _query(path, "SELECT id, address, role, name FROM raft_nodes ORDER BY role, id")
-    return [(id, str(address), role, str(name or "")) for id, address, role, name in rows]
-
-
-def _replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> None:
-    with _connect(path, "rw") as local, local:
-        local.execute("DELETE FROM raft_nodes")
-        local.executemany("INSERT INTO raft_nodes (id, address, role, name) VALUES (?, ?, ?, ?)", rows)
-
-
-def _query(path: str, sql: str) -> list[Any]:
-    """Read an SQLite file without changing it. Raises OSError."""
-    try:
-        with _connect(path, "ro") as local:
-            return local.execute(sql).fetchall()
-    except OSError as error:
-        if "readonly database" not in str(error) or not os.path.exists(_journal_of(path)):
-            raise
-    from ..system.scratch_folder import scratch_folder
-
-    # The application was killed during a write. SQLite must roll that back before it can read, so it gets a copy.
-    with scratch_folder() as folder:
-        copy = shutil.copyfile(path, os.path.join(folder, _LOCAL))
-        shutil.copyfile(_journal_of(path), _journal_of(copy))
-        with _connect(copy, "rw") as local:
-            return local.execute(sql).fetchall()
-
-
-def _journal_of(path: str) -> str:
-    return f"{os.path.realpath(path)}-journal"
-
-
-@contextmanager
-def _connect(path: str, mode: str) -> Iterator[sqlite3.Connection]:
-    """Open an SQLite file that exists. Turns SQLite's errors into OSError."""
-    import sqlite3
-
-    try:
-        uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?mode={mode}"
-        with closing(sqlite3.connect(uri, uri=True, timeout=1.0)) as local:
-            yield local
-    except sqlite3.Error as error:
-        raise OSError(str(error)) from None
 
 
 LXD = _Lxd("lxd", "LXD", "lxc", ("/var/snap/lxd/common/lxd", "/var/lib/lxd"), "LXD_DIR", own_table="identities")
