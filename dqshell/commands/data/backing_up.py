@@ -27,6 +27,7 @@ from ...system.scratch_folder import remove_abandoned_folders
 from ...system.shell_command import shell_command
 from ...wording import readable_size
 from ..framework.call import Call
+from ..framework.juju_models import keeper
 from ..framework.result import Result
 from .arguments import only_one
 from .fetching import from_leader
@@ -50,6 +51,20 @@ class _Content:
     def examine(self, path: str) -> None:
         self._tables = tables_in(path)
         self._obstacle = find_obstacle(path)
+
+    def warn_of_other_data(self, console: Console, database: str) -> None:
+        """The database of a Juju controller is only a small part of what it keeps."""
+        application = keeper(None, [database])
+        if application is None:
+            return
+        if application.resemblance(self._tables) and (elsewhere := application.data_elsewhere(self._tables)):
+            console.reminder(f"this is no backup of the controller: {elsewhere}")
+        elif application.model_tables[0] in self._tables:
+            models = shell_command("dqshell", "models")
+            console.reminder(
+                f"the backup has only {database}. The models of {application.title} are not in it",
+                f"Each model has a database of its own, so back it up by its name. This lists them:\n  {models}",
+            )
 
     def warn_unless_restorable(self, console: Console, name: str) -> None:
         _warn_of_staged_tables(console, self._tables, name)
@@ -92,6 +107,7 @@ def make(
         if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
             console.caveat(f"despite its name, {path} is not compressed; only .gz, .bz2, .xz and .zip are")
         content.warn_unless_restorable(console, path)
+    content.warn_of_other_data(console, database)
     for line in copy.caveats:
         console.caveat(line)
     for loss in copy.losses:
