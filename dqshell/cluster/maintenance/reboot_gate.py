@@ -51,6 +51,7 @@ def check_once_marked(admin: Administrator, node: Member) -> None:
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
         return
     _wait_for_heartbeats(admin, node)
+    application_members.read_anew(admin.target)
     admin.survey()
     check_the_others(admin, node)
 

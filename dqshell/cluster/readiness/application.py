@@ -65,7 +65,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         found = application_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
         if _waits_for_upgrade(found.members):
-            problem = f"{application.title} serves no requests on an upgraded member until all are upgraded"
+            problem = f"{application.title} serves no requests on a restarted member until all are upgraded"
         elif offline := [member.name for member in members if member.is_overdue]:
             what = f"{application.title} counts {listed(offline)} as offline"
             if not _keep_waiting(observer, what):
@@ -83,6 +83,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             ):
                 continue
         listener.waiting("")
+        application_members.read_anew(target)
         if problem and must_be_new:
             listener.warning(
                 f"not checked: whether {application.title} is back on {listed(list(addresses))}: {problem}"

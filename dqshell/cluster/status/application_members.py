@@ -126,6 +126,11 @@ def recent_members(view: View, target: Target) -> Sequence[Listed]:
     return known.members
 
 
+def read_anew(target: Target) -> None:
+    """Let the next look read the table again. This is for after a wait, in which the members' states may change."""
+    target.application_list.asked_at = None
+
+
 def _has_database(view: View, network: Network) -> bool:
     """Whether the application's database is known to exist. Opening one that does not would create it."""
     assert view.leader is not None
