@@ -12,9 +12,13 @@ from pathlib import Path
 
 import pytest
 
+from dqshell import applications
 from dqshell.cluster.maintenance.rolling.run import RollingRestart
 from dqshell.cluster.membership.administrator import Administrator
-from dqshell.driver import STANDBY, VOTER, Connection, Session
+from dqshell.cluster.readiness.application import wait_until_online
+from dqshell.cluster.status.observer import Observer
+from dqshell.cluster.status.target import Target
+from dqshell.driver import STANDBY, VOTER, Connection, Listener, Network, Session
 from dqshell.errors import Refused
 from dqshell.output.console import Console
 from tests.cli.test_rolling_restart import Site, site, states
@@ -218,6 +222,55 @@ def test_a_member_that_waits_for_the_upgrade_of_the_others_is_not_waited_for(lxd
     assert (done.code, done.stderr) == (0, Facts("not checked", "until all are upgraded")), done
 
 
+def set_schema(lxd, address, schema):
+    done = lxd.run("db.bin", f"UPDATE nodes SET schema = {schema} WHERE address = '{address}'")
+    assert done.code == 0, done
+
+
+def reboot_with_schema(lxd, schema):
+    def reboot(address, _):
+        restart(lxd.cluster, address)
+        time.sleep(0.5)  # its dqlite answers before it writes its versions
+        set_schema(lxd, address, schema)
+
+    lxd.reboot = reboot
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("by_hand", [False, True])
+def test_a_run_stops_at_a_member_that_keeps_the_old_release_and_goes_on_with_the_upgrade(lxd, by_hand):
+    *old, new = lxd.cluster.addresses
+    set_schema(lxd, new, 61)
+    done = lxd.run(*LXD, "-q", "rolling-restart", "--exec", lxd.command)
+    assert (done.code, done.stderr) == (7, Facts("warning", "half done", "m1, m2 and m3", "--yes")), done
+
+    words = *LXD, "--no-proof", *old
+    done = lxd.roll(*words, "--wait", "5")
+    [stopped] = lxd.asked
+    assert (done.code, done.stderr) == (124, Facts(f"m{lxd.number(stopped)} still has the old release")), done
+
+    if by_hand:
+        set_schema(lxd, stopped, 61)
+    reboot_with_schema(lxd, 61)
+    done = lxd.roll(*words, "--exec", f": upgrade; {lxd.command}")
+    assert (done.code, sorted(lxd.asked)) == (0, sorted(old if by_hand else [stopped, *old])), done
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("schema", [61, 59])
+def test_a_run_may_upgrade_or_downgrade_the_members(lxd, schema):
+    reboot_with_schema(lxd, schema)
+    done = lxd.roll(*LXD, "--no-proof", "--stable", "1", *lxd.cluster.addresses[2:])
+    assert (done.code, len(lxd.asked), "half done" in done.stderr) == (0, 2, False), done
+
+
+@pytest.mark.slow
+def test_a_member_that_never_finished_joining_is_no_sign_of_an_upgrade(lxd):
+    assert lxd.run("db.bin", "INSERT INTO nodes (name, address, schema, state) VALUES ('m9', '', 1, 1)").code == 0
+    done = lxd.run(*LXD, "drain", "--dry-run", lxd.follower)
+    assert (done.code, "upgrade" in done.stderr) == (0, False), done
+
+
 @pytest.mark.slow
 def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
     """Released versions have drained LXD as they drain a plain cluster."""
@@ -284,3 +337,17 @@ def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster,
         pool.submit(machine)
         done = site.run("rolling-restart", "--yes", "--stable", "0", "--timeout", "2", "--exec", site.command, spare)
     assert (done.code, site.roles_and_weights()) == (0, [("voter", 0), ("spare", 0)]), done
+
+
+@pytest.mark.slow
+def test_an_evacuation_that_has_ended_during_a_wait_is_not_remembered(lxd, monkeypatch):
+    monkeypatch.setattr("dqshell.cluster.status.application_members._MAX_LIST_AGE_SECONDS", 3600.0)
+    network = Network()
+    network.application = applications.by_name("lxd")
+    target = Target(lxd.cluster.addresses, network)
+    observer = Observer(target, Listener())
+    assert lxd.run("db.bin", "UPDATE nodes SET state = 2").code == 0
+    assert observer.look_with_leader().nodes[0].is_evacuated
+    assert lxd.run("db.bin", "UPDATE nodes SET state = 0").code == 0
+    wait_until_online(target.addresses, target, Listener())
+    assert not observer.look_with_leader().nodes[0].is_evacuated

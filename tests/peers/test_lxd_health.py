@@ -47,10 +47,14 @@ class Cluster(LxdMembers):
         self.running[number].process.kill()
         self.running[number].process.wait()
 
-    def restart(self, number):
+    def restart(self, number, waits=True):
         self.running[number].process.terminate()  # as systemd does
         self.running[number].process.wait(60)
-        self.start(number)
+        self.start(number, waits)
+
+    def evacuate(self, number):
+        """The releases have different options to skip the question."""
+        lxc(self.running[number], "cluster", "evacuate", f"m{number}", input="yes\n")
 
     def bare_client(self):
         """A connection to the first member."""
@@ -130,7 +134,7 @@ def test_health_agrees_with_lxd_about_the_states_of_members(members):
     assert len({member["failure_domain"] for member in members.listed().values()}) == 3
     assert "failure domain" not in members.dqshell("health").stdout
 
-    lxc(first, "cluster", "evacuate", "--force", "m2")
+    members.evacuate(2)
     assert members.with_status("Evacuated") == ["m2"]
     [warning] = [line for line in members.dqshell("health").stdout.splitlines() if "evacuated" in line]
     assert warning.startswith("warning: m2 ")

@@ -140,15 +140,16 @@ class LxdMembers:
         self.port = port
         self.running: dict[int, Member] = {}
 
-    def start(self, number: int) -> Member:
+    def start(self, number: int, waits: bool = True) -> Member:
         member = Member(self.home / f"m{number}", f"127.0.0.{20 + number}:{self.port}", lxd_daemon(self.home, number))
         self.running[number] = member
-        member.run("lxd", "waitready", "--timeout", "50")
+        if waits:
+            member.run("lxd", "waitready", "--timeout", "50")
         return member
 
     def form(self, size: int) -> Member:
         """Start so many members, and make one cluster of them. Returns the first."""
-        return form_lxd_cluster([self.start(number) for number in range(1, size + 1)])
+        return form_lxd_cluster([self.start(number, waits=False) for number in range(1, size + 1)])
 
     def join(self, number: int, first: Member) -> None:
         member = self.start(number)
@@ -161,10 +162,12 @@ class LxdMembers:
             member.process.wait()
 
 
-def lxc(member: Member, *words: str) -> None:
+def lxc(member: Member, *words: str, input: str = "") -> None:
     """What fails here is dqshell's fault, and not the machine's."""
     env = {**os.environ, "LXD_DIR": str(member.home), "HOME": str(member.home.parent)}
-    done = subprocess.run(["lxc", *words], input="", env=env, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        ["lxc", *words], input=input, env=env, capture_output=True, text=True, timeout=60, check=False
+    )
     assert done.returncode == 0, done.stderr
 
 

@@ -21,6 +21,7 @@ from ...cluster.planning.drain_records import DrainRecord
 from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import AssignStep, Members, Plan
 from ...cluster.readiness.catch_up import about_test_write, why_unsafe
+from ...cluster.readiness.upgrade import Versions
 from ...cluster.status.drain_marker import DrainMarker
 from ...cluster.status.quorum import Member, Standing
 from ...driver import ROLE_NAMES, SPARE, VOTER
@@ -77,6 +78,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     if strict and not no_proof:
         reboot_gate.check_that_it_is_proven(operator, node)
     _warn_of_offline_members(operator, node)
+    Versions(operator.view, operator.target, operator.console).warn_if_half_done()
     uncertain = _warn_of_uncertain_voters(operator, plan)
     is_marked = node.marker is not None or (node.drained and not node.answers)
     marking = [] if is_marked else [f"mark {node.address} as drained"]

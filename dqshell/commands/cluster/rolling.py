@@ -104,6 +104,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
         rolling = RollingRestart(operator, members, named, options)
         if not (operator.dry_run and call.has_format):
             _show_schedule(operator, rolling, no_proof)
+        rolling.versions.warn_if_half_done()
         if operator.dry_run:
             return _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
         _run(call, operator, rolling, members)

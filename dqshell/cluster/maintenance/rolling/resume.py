@@ -11,11 +11,13 @@ undraining its node. Otherwise it starts over. Either way, the node whose turn w
       the run starts over, or a person
       says so when asked
     has failed, and is another one now  answers                         the same: others may have taken its marker
+    has failed, is another one now,     is back, but holds up an        the same: waiting would not upgrade it
+      or the run starts over              upgrade of its application
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from time import time
 
 from ....driver import Listener
@@ -34,8 +36,10 @@ _MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts wer
 _MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
 
 
-def resume(members: Members, named: Sequence[str], options: Options, listener: Listener) -> RunState:
-    """The state to begin with, not saved yet. Raises Refused."""
+def resume(
+    members: Members, named: Sequence[str], options: Options, listener: Listener, behind: Collection[str]
+) -> RunState:
+    """The state to begin with, not saved yet. `behind`: the nodes that hold up an upgrade. Raises Refused."""
     state = states.new(members, named)
     command, start_over = options.command, options.start_over
     state.command = command
@@ -77,7 +81,7 @@ def resume(members: Members, named: Sequence[str], options: Options, listener: L
         state.heard = {}
         state.former_leaders = set()  # they may well have restarted since
     if earlier.turn is not None:
-        state.turn = _resume_turn(earlier.turn, members, state, options, goes_on, listener)
+        state.turn = _resume_turn(earlier.turn, members, state, options, goes_on, listener, behind)
     return state
 
 
@@ -131,14 +135,24 @@ def give_up(state: RunState, is_early: bool) -> None:
 
 
 def _resume_turn(
-    turn: Turn, members: Members, state: RunState, options: Options, goes_on: bool, listener: Listener
+    turn: Turn,
+    members: Members,
+    state: RunState,
+    options: Options,
+    goes_on: bool,
+    listener: Listener,
+    behind: Collection[str],
 ) -> Turn | None:
     node = next((one for one in members if one.address == turn.address), None)
     if node is None:
         listener.notice(f"{turn.address}, whose turn it was, is no longer a member")
         return None
+    failure = "no restart was seen"
     if turn.phase is Phase.RESTARTING and _must_run_again(turn, node, members, options, goes_on):
         turn.phase = Phase.DRAINING
+    elif turn.phase is Phase.RETURNING and node.address in behind and _may_upgrade_now(turn, node, options, goes_on):
+        turn.phase = Phase.DRAINING
+        failure = "it still has the old release"
     if turn.phase is not Phase.DRAINING:
         turn.counts = turn.counts and goes_on
         return turn
@@ -151,8 +165,7 @@ def _resume_turn(
         return None
     if turn.started:
         listener.warning(
-            f"the restart of {turn.address} was already tried {ago(time() - turn.started)}, but no restart was "
-            "seen; trying again"
+            f"the restart of {turn.address} was already tried {ago(time() - turn.started)}, but {failure}; trying again"
         )
     turn.counts = True
     return turn
@@ -169,6 +182,12 @@ def _must_run_again(turn: Turn, node: Member, members: Members, options: Options
     if node.marker is None or node.marker.weight != turn.marker:
         return False
     return turn.has_failed or turn.command != command or not goes_on or _is_wanted_again(turn, options)
+
+
+def _may_upgrade_now(turn: Turn, node: Member, options: Options, goes_on: bool) -> bool:
+    if not node.online or running_pid(turn.process) is not None:
+        return False
+    return turn.has_failed or turn.command != options.command or not goes_on
 
 
 def _is_wanted_again(turn: Turn, options: Options) -> bool:

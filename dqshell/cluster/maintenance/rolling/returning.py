@@ -6,6 +6,8 @@ from ....errors import TimedOut
 from ....system.deadline import Deadline
 from ...membership.administrator import Administrator
 from ...readiness.application import wait_for_heartbeat
+from ...readiness.upgrade import Versions
+from ...status import application_members
 from ..undrain import wait_until_back
 from .command import variables_for
 from .options import Options
@@ -16,7 +18,12 @@ from .watch import stays_up
 
 
 def wait_until_reliable(
-    admin: Administrator, restart: Restart, report: NodeReport, options: Options, with_application: bool
+    admin: Administrator,
+    restart: Restart,
+    report: NodeReport,
+    options: Options,
+    versions: Versions,
+    with_application: bool,
 ) -> None:
     """Begins anew if the node goes down meanwhile. Raises TimedOut, NoLeader, Refused."""
     address, listener = report.node.address, admin.listener
@@ -26,7 +33,7 @@ def wait_until_reliable(
         restart.keep_drained()
         if stays_up(address, options.stable, admin.target.network, listener):
             if with_application:
-                wait_for_application(admin, report, options)
+                wait_for_application(admin, report, options, versions)
             if restart.keep_drained():
                 return
         if deadline.has_passed:
@@ -35,10 +42,12 @@ def wait_until_reliable(
         listener.notice(f"{address} has gone down again; waiting for it")
 
 
-def wait_for_application(admin: Administrator, report: NodeReport, options: Options) -> None:
+def wait_for_application(admin: Administrator, report: NodeReport, options: Options, versions: Versions) -> None:
     """Wait for what the application's tables say, and then for the user's check. Raises TimedOut, NoLeader."""
     address = report.node.address
+    versions.wait_until_upgraded(address)
     wait_for_heartbeat(address, admin.target, admin.listener)
     if options.ready:
         variables = variables_for(address, report.name, options.variables)
         wait_until_ready(options.ready, address, variables, options.wait, admin.listener)
+        application_members.read_anew(admin.target)  # the command may have ended an evacuation

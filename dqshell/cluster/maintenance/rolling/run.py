@@ -16,6 +16,7 @@ from ...planning.approval import Scope
 from ...planning.differences import REACHABILITY_CHANGES, Change
 from ...planning.plan import Members, Plan
 from ...readiness.catch_up import why_unsafe
+from ...readiness.upgrade import Versions
 from ...status.drain_marker import DrainMarker
 from ...status.quorum import Member
 from ..drain import drain
@@ -44,6 +45,7 @@ class RollingRestart:
 
     schedule  what is expected to happen, after the turn that an earlier run has left unfinished
     reports   the state of each node, by address; true at any time, also after an error
+    versions  those of the application's members at the start
     """
 
     def __init__(self, admin: Administrator, members: Members, named: Sequence[str], options: Options) -> None:
@@ -52,7 +54,8 @@ class RollingRestart:
         self._replans = 0
         self._roles_before: dict[int, int] = {}
         self.options = options
-        self._state = resume(members, named, options, admin.listener)
+        self.versions = Versions(admin.view, admin.target, admin.listener)
+        self._state = resume(members, named, options, admin.listener, {one.address for one in self.versions.behind})
         admin.policy.restarted = dict.fromkeys(self._state.restarted, options.wait)
         if not options.is_dry_run and not options.skips_absent:
             members = await_restarted(admin)
@@ -173,10 +176,12 @@ class RollingRestart:
         self._admin.policy.restarted[report.node.address] = self.options.wait
         roles_first = has_lent_vote(report.node, self._admin.view.members())
         with self._patiently():
-            wait_until_reliable(self._admin, restart, report, self.options, with_application=not roles_first)
+            wait_until_reliable(
+                self._admin, restart, report, self.options, self.versions, with_application=not roles_first
+            )
             back = self._put_back(report.node, turn)
             if roles_first:
-                wait_for_application(self._admin, report, self.options)
+                wait_for_application(self._admin, report, self.options, self.versions)
         self._replans = 0
         self._roles_before = {}
         if back.plan.next_leaders:

@@ -1,0 +1,85 @@
+"""Notice that an upgrade of the application is half done.
+
+A member writes its versions into the application's table when it starts, and then serves nobody until all have the
+same. That also holds for a member with the old release, which serves only as long as it is not restarted. While it
+waits, it votes and answers heartbeats, so nothing but the versions tells.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...applications.facts import Listed
+from ...driver import Listener
+from ...errors import TimedOut
+from ...wording import listed, plural
+from ..status import application_members
+from ..status.node import View
+from ..status.observer import Observer
+from ..status.target import Target
+
+
+class Versions:
+    """The versions of the members at the start of a command.
+
+    behind  the members that had an older release than another
+    """
+
+    def __init__(self, view: View, target: Target, listener: Listener) -> None:
+        self._target = target
+        self._listener = listener
+        self._title = ""
+        self._members: Sequence[Listed] = ()
+        application = target.network.application
+        if application is not None and application.has_heartbeats:  # the others do not list versions either
+            self._title = application.title
+            self._members = application_members.recent_members(view, target)
+        self.behind = _behind(self._members)
+
+    def warn_if_half_done(self) -> None:
+        """This is never a refusal, because the restart may be the one that upgrades a member."""
+        if self.behind:
+            self._listener.warning(
+                f"an upgrade of {self._title} is half done: {_names(self.behind)} still "
+                f"{plural(len(self.behind), 'has', 'have')} the old release. A member that restarts now serves no "
+                "requests until all are upgraded"
+            )
+
+    def wait_until_upgraded(self, address: str) -> None:
+        """Wait while a member that has restarted is behind the others. Raises TimedOut, NoLeader."""
+        if not self._title:
+            return
+        observer = Observer(self._target, self._listener)
+        members = self._target.application_list.members
+        while True:
+            found = application_members.ask(observer.look_with_leader(), self._target.network)
+            if found.tables:  # otherwise the leader has not answered, and what was known still counts
+                members = found.members
+            behind = _behind(members)
+            member = next((one for one in behind if one.address == address), None)
+            if member is None or self._was_downgraded(member):
+                self._listener.waiting("")
+                return
+            what = f"{member.name} still has the old release of {self._title}"
+            if not observer.countdown.keep_waiting(what):
+                raise TimedOut(
+                    f"after {observer.countdown.seconds:g} s {what}, so it serves no requests",
+                    advice=f"Finish the upgrade on {_names(behind)}, by hand or with an --exec that upgrades.",
+                )
+
+    def _was_downgraded(self, member: Listed) -> bool:
+        """Then it waits for the others to follow, as the first member of an upgrade does."""
+        return any(one.address == member.address and _release(member) < _release(one) for one in self._members)
+
+
+def _behind(members: Sequence[Listed]) -> list[Listed]:
+    joined = [member for member in members if not member.is_pending]
+    return [member for member in joined if any(_release(member) < _release(other) for other in joined)]
+
+
+def _release(member: Listed) -> list[int]:
+    return list(member.version.values())
+
+
+def _names(members: Sequence[Listed]) -> str:
+    return listed([member.name for member in members])

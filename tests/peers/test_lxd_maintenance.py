@@ -1,0 +1,41 @@
+"""Rolling restarts of a real LXD, whose members are evacuated, or are in the middle of an upgrade."""
+
+import pytest
+
+from tests.cluster.reboots import Machines
+from tests.facts import Facts
+from tests.peers.test_lxd_health import members
+from tests.peers.test_recovery import lxc
+
+__all__ = ["members"]
+
+pytestmark = [pytest.mark.peers, pytest.mark.timeout(600)]
+
+
+def test_each_member_is_evacuated_for_its_restart_and_restored_by_ready(members, tmp_path):
+    numbers = {member.address: number for number, member in members.running.items()}
+
+    def reboot(address, _):
+        members.evacuate(numbers[address])
+        members.restart(numbers[address])
+
+    restore = f'LXD_DIR={tmp_path}/$NODE_NAME lxc cluster restore --force "$NODE_NAME"'
+    machines = Machines(tmp_path / "state", reboot)
+    done = machines.rolling_restart("-C", "lxd", "--ready", restore, LXD_DIR=str(members.running[1].home))
+    assert (done.code, sorted(machines.asked)) == (0, sorted(numbers)), done
+    assert "is evacuated" not in done.stderr
+    assert members.with_status("Evacuated") == []
+
+
+def test_a_restart_in_a_half_done_upgrade_takes_only_one_member_down(members, tmp_path):
+    numbers = {member.address: number for number, member in members.running.items()}
+    members.sql("UPDATE nodes SET api_extensions = api_extensions + 1 WHERE name = 'm1'")  # as a newer LXD does
+    warning = Facts("warning", "upgrade", "half done", "m2 and m3")
+    done = members.dqshell("drain", "--strict", "--dry-run", "--yes", "m2")
+    assert (done.code, done.stderr) == (0, warning), done
+
+    machines = Machines(tmp_path / "state", lambda address, _: members.restart(numbers[address], waits=False))
+    done = machines.rolling_restart("-C", "lxd", "--wait", "15", "m2", "m3", LXD_DIR=str(members.running[1].home))
+    assert (done.code, done.stderr, len(machines.asked)) == (124, warning, 1), done
+    [untouched] = {2, 3} - {numbers[machines.asked[0]]}
+    lxc(members.running[untouched], "profile", "list")
