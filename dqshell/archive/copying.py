@@ -51,6 +51,12 @@ class ArchiveRun:
     gap: int = 0  # the first entry of a new gap, which `lacks` explains
     lacks: list[str] = field(default_factory=list)  # warnings about entries that could not be copied
     notes: list[str] = field(default_factory=list)  # what else the user should know
+    is_left_behind: bool = False  # the node gets no changes, as a spare
+
+    @property
+    def stands_still(self) -> bool:
+        """Whether nothing was new, although the cluster may have gone on."""
+        return self.is_left_behind and not self.new
 
 
 def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: float = 0.0) -> None:
@@ -103,7 +109,7 @@ class _Copier:
         last = max(self.reader.next - 1, self.chain.covered)
         _log.debug("the node ends with entry %d; the archive ended with %d", last, self.mark.entry if self.mark else 0)
         if not last:
-            raise Error(f"{self.shown} has no entries: the node is new, or was wiped")
+            raise Error(f"{self.shown} has no entries: the node is new, is a spare, or was wiped")
         if self.mark and last < self.mark.entry:
             self.check_behind(last)
         elif self.store.last is None or last > self.store.last.entry:

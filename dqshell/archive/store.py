@@ -43,6 +43,7 @@ class Store:
             self._lock = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
         try:
             with explained("read", path):
+                self.last_run = os.stat(path).st_mtime
                 self._claim()
                 self.last = self._last_mark()  # up to where the archive goes; None if it is empty
         except BaseException:
@@ -253,7 +254,7 @@ class Store:
         return os.path.join(self.path, name + SUFFIX)
 
 
-def note_run(path: str) -> None:
-    """Give an archive's folder the time of a run that has succeeded."""
+def note_run(path: str, time: float | None = None) -> None:
+    """Give an archive's folder the time of the last run that has succeeded; by default, that is now."""
     with suppress(OSError):  # a share may not allow it
-        os.utime(path)
+        os.utime(path, None if time is None else (time, time))

@@ -71,9 +71,7 @@ class Folder:
 
     def open(self, name: str) -> BinaryIO:
         """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
-        is_neighbour = name.startswith("../")
-        path = neighbour(self.path, name.removeprefix("../")) if is_neighbour else os.path.join(self.path, name)
-        return open(path, "rb", opener=_open_regular)
+        return open(self._path_of(name), "rb", opener=_open_regular)
 
     @contextmanager
     def source(self, name: str) -> Iterator[ByteSource]:
@@ -83,7 +81,12 @@ class Folder:
 
     def modified(self, name: str) -> float:
         """When a file was last written, in seconds since 1970. Raises OSError."""
-        return os.stat(os.path.join(self.path, name)).st_mtime
+        return os.stat(self._path_of(name)).st_mtime
+
+    def _path_of(self, name: str) -> str:
+        if name.startswith("../"):
+            return neighbour(self.path, name.removeprefix("../"))
+        return os.path.join(self.path, name)
 
 
 class Subfolder(Folder):

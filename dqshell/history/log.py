@@ -11,6 +11,8 @@ from functools import cached_property
 from ..data_directory.chain import Chain, chain
 from ..data_directory.configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_snapshot_meta
 from ..data_directory.damage import Damaged, Finding
+from ..data_directory.description import DataDirectory
+from ..data_directory.directory import read_directory
 from ..data_directory.files import Folder
 from ..data_directory.log import LogReader, Segment
 from ..data_directory.metadata import decode_metadata
@@ -20,11 +22,13 @@ from ..data_directory.segments import Entry, Frames
 from ..data_directory.source import ByteSource
 from ..data_directory.stale import StaleWatch
 from ..driver import VOTER
-from ..errors import InterfaceError
-from ..recovery.data_owner import steady
+from ..errors import ConfigurationError, InterfaceError
+from ..recovery.data_owner import owner_of, steady
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import plausible
 from ..recovery.packed import PackedFolder
+from ..recovery.parting import find_parting
+from ..recovery.spares import caveats_if_left_behind, may_be_left_behind
 from ..system.atomic_file import explained
 from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
@@ -75,6 +79,7 @@ class Log:
         damage    why the log ends early, or lacks older entries
         loss      the entries after its end that damage makes unreadable
         stale     open segments that are left from an older copy
+        rivals    the other directories that were named, and may have parted from this one
 
     `segments`, `ends` and `times` are parallel lists: the file of each segment, its last entry, and the time of that
     entry. A segment of an archive has a time for several entries, and is listed once for each.
@@ -90,6 +95,7 @@ class Log:
     def __init__(self, place: DataPlace, files: Folder, is_lazy: bool = False) -> None:
         self.place = place
         self.files = files
+        self.rivals: list[str] = []
         names = files.names()
         self.snapshots = complete_snapshots(names)
         covered = self.snapshots[-1].index if self.snapshots else 0
@@ -189,7 +195,7 @@ class Log:
         return f"{self.first} to {self.last}"
 
     def left_out(self) -> list[str]:
-        """A notice for each segment that is no part of the log, although it may have other transactions."""
+        """A notice for each sign that there are other transactions than those of this log."""
         reasons = {
             finding.file: finding.what
             for finding in (*self.stale, *self.damage)
@@ -200,7 +206,14 @@ class Log:
                 segment = segment_in(name)
                 if segment and segment.last > self.last and not is_read_by_nodes(name):
                     reasons[name] = "no node reads it under this name"
-        return [f"{name} is left out: {why}" for name, why in reasons.items()]
+        reasons |= dict.fromkeys(self.rivals, f"it and {self.place.shown} may have parted at a recovery")
+        notices = [f"{name} is left out: {why}" for name, why in reasons.items()]
+        return notices + caveats_if_left_behind(self.place, self.last_members)
+
+    @property
+    def last_members(self) -> tuple[StoredMember, ...]:
+        """The members after the last entry; none if they are unknown."""
+        return next((event.members for event in reversed(self.events) if event.members), self.members) or ()
 
     @property
     def certain_from(self) -> int:
@@ -247,8 +260,7 @@ class Log:
         A leader writes a transaction only when the one before it, in the same database, is committed. So are all
         entries before that.
         """
-        members = next((event.members for event in reversed(self.events) if event.members), self.members) or ()
-        if sum(member.role == VOTER for member in members) == 1:  # it is a majority by itself
+        if sum(member.role == VOTER for member in self.last_members) == 1:  # it is a majority by itself
             return self.last
         latest_write: dict[str, int] = {}  # the entry, by database
         committed = max([snapshot.index for snapshot in self.snapshots], default=0)
@@ -285,11 +297,47 @@ def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
         yield log
 
 
-def open_newest(places: Sequence[DataPlace], is_lazy: bool = False) -> AbstractContextManager[Log]:
-    """Open the newest of the logs in these directories, as `open_log` does."""
-    if len(places) == 1:  # to compare, each log must be read once more
-        return open_log(places[0], is_lazy)
-    return open_log(max(places, key=_last_entry), is_lazy)
+@contextmanager
+def open_newest(places: Sequence[DataPlace], is_lazy: bool = False) -> Iterator[Log]:
+    """Open the newest of the logs in these directories, as `open_log` does.
+
+    Raises ConfigurationError if they have parted at a recovery, because neither side is newer then.
+    """
+    newest, rivals = places[0], []
+    if len(places) > 1:  # to compare, each log must be read once more
+        newest = max(places, key=_last_entry)
+        rivals = list(_rivals_of(newest, places))
+    with open_log(newest, is_lazy) as log:
+        log.rivals = rivals
+        yield log
+
+
+def _rivals_of(newest: DataPlace, places: Sequence[DataPlace]) -> Iterator[str]:
+    """Yield the directories that may have parted from the newest. Raises ConfigurationError if their entries differ."""
+    chosen = _describe(newest)
+    for place in places:
+        if place is newest or not (parting := find_parting(chosen, _describe(place))):
+            continue
+        if not parting.is_guess:
+            inspect = shell_command("dqshell", "inspect", *(one.shown for one in places))
+            raise ConfigurationError(
+                f"the logs in {place.shown} and {newest.shown} {parting}, so neither replaces the other",
+                advice=f"Name only one directory. To see what each side has on its own, run:\n  {inspect}",
+            )
+        yield place.shown
+
+
+def _describe(place: DataPlace) -> DataDirectory:
+    with explained("read", place.shown, sudo=True), steady(place.files) as (files, _):
+        return read_directory(files)
+
+
+def caveats_about(place: DataPlace) -> list[str]:
+    """The same as `caveats_if_left_behind`, for a caller that has not read the log. Raises Error."""
+    if not may_be_left_behind(owner_of(place.files)):
+        return []
+    with open_log(place) as log:
+        return caveats_if_left_behind(place, log.last_members)
 
 
 def open_rest(log: Log, first: int | None = None) -> AbstractContextManager[Log]:

@@ -29,6 +29,8 @@ from ..system.atomic_file import lock
 APP, BARE = "app", "bare"
 INFO, CLUSTER = "info.yaml", "cluster.yaml"
 
+_UNUSABLE_FILE = (OSError, ValueError, KeyError, TypeError, OverflowError, RecursionError)
+
 
 @dataclass(frozen=True)
 class Owner:
@@ -39,6 +41,7 @@ class Owner:
     address: str = ""  # "" if unknown
     family: Application = PLAIN  # the application whose files are beside the directory, or one like it
     names: Mapping[str, str] = field(default_factory=dict)  # the application's names for the members, by address
+    roles: Mapping[int, int] = field(default_factory=dict)  # those in the application's list, by id; see spares.py
 
 
 def owner_of(files: Folder) -> Owner:
@@ -50,10 +53,11 @@ def owner_of(files: Folder) -> Owner:
         members = []
     names = {member.address: member.name for member in members if member.name}
     if _exists(files, INFO) or _exists(files, CLUSTER):
-        return Owner(APP, *_recorded_node(files, _read_info), family, names)
+        return Owner(APP, *_recorded_node(files, _read_info), family, names, _listed_roles(files))
     if address := family.own_address(files):
         id = next((member.id or 0 for member in members if member.address == address), 0)
-        return Owner(BARE, id, address, family, names)
+        roles = {member.id: member.role for member in members if member.id and member.role is not None}
+        return Owner(BARE, id, address, family, names, roles)
     return Owner(BARE, *_recorded_node(files, _read_server_info, _read_sandbox), family, names)
 
 
@@ -95,7 +99,7 @@ def _recorded_node(files: Folder, *readers: Callable[[Folder], tuple[int, str]])
     for reader in readers:
         try:
             return reader(files)
-        except (OSError, ValueError, KeyError, TypeError, OverflowError, RecursionError, yaml.YAMLError):
+        except (*_UNUSABLE_FILE, yaml.YAMLError):
             continue
     return 0, ""
 
@@ -105,6 +109,18 @@ def _read_info(files: Folder) -> tuple[int, str]:
 
     info = yaml.safe_load(read(files, INFO, small_files.MAX_YAML_BYTES))
     return int(info["ID"]), str(info["Address"])
+
+
+def _listed_roles(files: Folder) -> dict[int, int]:
+    """The roles in cluster.yaml, by id; none if it is unusable, or has only the addresses that a new node was given."""
+    import yaml
+
+    try:
+        nodes = yaml.safe_load(read(files, CLUSTER, small_files.MAX_YAML_BYTES))
+        roles = {int(node["ID"]): int(node["Role"]) for node in nodes}
+    except (*_UNUSABLE_FILE, yaml.YAMLError):
+        return {}
+    return {} if 0 in roles else roles
 
 
 def _read_server_info(files: Folder) -> tuple[int, str]:

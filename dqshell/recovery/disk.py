@@ -6,10 +6,10 @@ import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
-from ..data_directory.names import snapshot_names
+from ..data_directory.names import PUT_ASIDE, snapshot_names
 from ..system.mounts import mount_of
 from ..system.shell_command import shell_command
-from ..wording import counted, readable_size
+from ..wording import counted, listed, readable_size
 from .data_owner import CLUSTER, INFO
 
 _SEGMENT_BYTES = 8 << 20  # bytes that a node allocates for an open segment
@@ -49,6 +49,20 @@ def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
         if _size(directory, name) == 0:
             inspect = shell_command("dqshell", "inspect", directory)
             yield f"may not start again, because its {name} is empty", f"For the remedy, run this here: {inspect}"
+
+
+def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
+    """At its start, a node renames a damaged segment, and goes on without a word. Only a leader can send it again."""
+    if names := sorted(name for name in os.listdir(directory) if name.startswith(PUT_ASIDE)):
+        inspect = shell_command("dqshell", "inspect", directory)
+        cure = (
+            f"This warning ends when you move the {PUT_ASIDE}* files out of the data directory. First check the disk, "
+            f"and run this here to see what they contain: {inspect}"
+        )
+        yield (
+            f"has put damaged data aside as {listed(names)}: its transactions are lost, unless another node had them",
+            cure,
+        )
 
 
 def _size(directory: str, name: str) -> int | None:

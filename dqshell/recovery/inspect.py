@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from ..applications import Application
 from ..cluster.status.quorum import majority
 from ..data_directory.configuration import StoredMember
 from ..data_directory.damage import DELETED, Finding
@@ -16,7 +17,7 @@ from ..data_directory.files import Folder
 from ..data_directory.names import LOCK
 from ..data_directory.pages import SizeCollector
 from ..data_directory.start import Start
-from ..driver import VOTER
+from ..driver import SPARE, VOTER
 from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ..system.progress import ReportProgress, ignore
 from ..wording import readable_size
@@ -28,6 +29,7 @@ from .deleted_databases import check_deletions
 from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 from .disk import space_needed
 from .parting import Parting, describe_own_part, find_parting
+from .spares import why_left_behind
 
 
 @dataclass
@@ -51,6 +53,12 @@ class Inspection:
     parting: Parting | None = None  # from the newest directory of another side; `alone` then refers to that one
     own_part: str = ""  # what it has since then, in words
 
+    @property
+    def members(self) -> list[StoredMember]:
+        """The members in the log, but the node itself with the role that its application knows."""
+        own = self.member
+        return [own if own and own.id == member.id else member for member in self.directory.members]
+
 
 def inspect(
     place: DataPlace,
@@ -73,19 +81,24 @@ def inspect(
         else:
             directory = read_and_check(files, copies, progress, to_start=True)
         member = own_member(directory, owner)
+        left_behind = why_left_behind(place.files, owner, directory.members)
+        if member and left_behind and member.id in owner.roles:
+            member = replace(member, role=SPARE)
         diagnostician = Diagnostician(directory, member, place.shown)
         damage = diagnostician.diagnose_all()
         start = diagnostician.start
     directory.files = place.files  # those of `steady` are closed now
     damage += check_app_files(directory, member, place.shown)
+    application = application_of(owner, directory, place.shown, cluster)
+    damage += _check_start(application, place.files)
     notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
+    notes += _note_if_left_behind(left_behind)
     by_release: list[tuple[Diagnosis, bool]] = []
     if not any(finding.kind == DELETED for finding in directory.damage):  # otherwise, its remedy names the release
         by_release += check_deletions(directory, library)
     if directory.snapshot:
-        compresses = application_of(owner, directory, place.shown, cluster).compresses
-        by_release += check_format(directory.snapshot, library(), compresses)
+        by_release += check_format(directory.snapshot, library(), application.compresses)
     for diagnosis, is_fatal in by_release:
         if is_fatal:
             damage.append(diagnosis)
@@ -100,6 +113,21 @@ def inspect(
             if reason:
                 running = None  # the program at that address may use another copy of this directory
     return Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+
+
+def _note_if_left_behind(why: str) -> Iterator[Diagnosis]:
+    if why:
+        finding = Finding("", "left-behind", f"the file {why}")
+        advice = "For a backup or a recovery, prefer the data of a voter or a stand-by."
+        yield Diagnosis(finding, "Its data may be far behind the cluster.", advice)
+
+
+def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]:
+    """Yield what in the application's own files keeps it from starting."""
+    fault, cure = application.start_obstacle(files)
+    if fault:
+        remedy, *to_type = map(str.strip, cure.splitlines())
+        yield Diagnosis(Finding(application.beside, "contradiction", fault), "That has cost no data.", remedy, to_type)
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:

@@ -19,10 +19,13 @@ _MAX_LINES_PER_KIND = 5
 NOTHING_LOST = "lost: nothing"
 
 
-def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirectory]]) -> list[str]:
+def describe_losses(
+    source: str, directories: Mapping[str, tuple[int, DataDirectory]], left_behind: str = ""
+) -> list[str]:
     """Describe the losses, or say that there are none.
 
     `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
+    `left_behind`: why the node of that one gets no changes, if so.
     """
     used = directories[source][1]
     voters = {member.id for member in used.members if member.role == VOTER}
@@ -52,6 +55,10 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     elif is_complete and not lost:
         lost.append(f"{NOTHING_LOST} that these files hold")
         lost.append("unknown: whether a last segment was deleted, which leaves no trace")
+        lost += _how_to_find_out(source, used, ids)
+    elif left_behind and not is_complete:
+        lost.append(f"perhaps lost: all changes after entry {used.last.index}, which may be many: {left_behind}")
+        lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
         lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")

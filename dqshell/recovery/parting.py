@@ -23,6 +23,7 @@ class Parting:
 
     index: int
     is_certain: bool  # whether the logs still have the entry of the recovery, and the last one that they share
+    is_guess: bool = False  # the logs do not overlap, so no entry is known to differ
 
     def __str__(self) -> str:
         return f"{'have' if self.is_certain else 'may have'} parted at a recovery"
@@ -36,7 +37,7 @@ def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
     if index is None:
         end = min(one.last.index, other.last.index)
         is_hidden = end > 0 and not shared and _seem_apart(one, other)
-        return Parting(end + 1, is_certain=False) if is_hidden else None
+        return Parting(end + 1, is_certain=False, is_guess=True) if is_hidden else None
     if index == 1:  # they have never been one cluster
         return None
     if max(one.recovered_at, other.recovered_at) >= index:

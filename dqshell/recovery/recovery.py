@@ -37,7 +37,8 @@ from .new_machine import NewMachine
 from .other_members import Answers
 from .packed import PackedFolder, is_packed
 from .recover_directory import UNREPORTED, mark_of
-from .saved_member import MEMBER, SavedMember, UnusableMember, application_in, read_member
+from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
+from .spares import why_left_behind
 
 _log = Logger(__name__)
 
@@ -53,6 +54,7 @@ class Home:
     id: int  # of its node; 0 if unknown
     names: Mapping[int, str] = field(default_factory=dict)  # the application's names for the members, by id
     tables: Tables = field(default_factory=dict)  # those of the application's database
+    by_tables: Application = PLAIN  # the application that its databases suggest
     # Only for a folder of `dqshell archive`:
     archived: Application | None = None  # the application that it seems to be of
     saved: SavedMember | None = None  # the member's files in it
@@ -64,6 +66,12 @@ class Home:
     def has_sound_databases(self) -> bool:
         """Whether SQLite finds no damage in the databases, and the log agrees with the other directories."""
         return not any(finding.kind in (WRONG_PAGES, ODD_ENTRY) for finding in self.directory.damage)
+
+    @property
+    def left_behind(self) -> str:
+        """Why its node got no more changes; "" if nothing shows that."""
+        files = SavedFolder(self.saved) if self.saved else self.directory.files
+        return why_left_behind(files, owner_of(files), self.directory.members)
 
     @property
     def position(self) -> str:
@@ -246,7 +254,15 @@ class Recovery:
         """The facts that the application needs to correct its files, and to name its next steps."""
         # The source comes last, so that its names win.
         names = {id: name for home in [*self.homes, self.source] for id, name in home.names.items()}
-        return Recovered(self.target.path, self.kept, self.lost, [new for _, new in self.moved], names)
+        moved = [new for _, new in self.moved]
+        return Recovered(self.target.path, self.kept, self.lost, moved, names, self._former_directory)
+
+    @property
+    def _former_directory(self) -> str:
+        """Where the newest data stays as it was. That is known only once the target is written."""
+        if self.source is not self.target:
+            return os.path.abspath(self.source.shown)
+        return next(iter(recover_directory.copies_before(self.target.path)), "")
 
     def lines(self) -> list[str]:
         """The whole plan as text."""
@@ -296,16 +312,16 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
         directory = read_and_check(place.files, copies, progress, to_start=True)
-        tables, names = _application_tables(copies, owner)
+        tables, names = _application_tables(copies, owner, directory.members)
         # The steps of a recovery remove MEMBER when they have put the member's files back.
         is_of_an_archive = isinstance(place.files, PackedFolder) or (place.path and MEMBER in directory.foreign)
-        archived = application_in(copies) if is_of_an_archive else None
+        by_tables = application_in(copies)
+    archived = by_tables if is_of_an_archive else None
     own = own_member(directory, owner)
     id = own.id if own else owner.id
     shown = place.shown
     if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
         shown = os.path.realpath(place.path)
-    by_id = {member.id: names[member.address] for member in directory.members if member.address in names}
     _log.debug(
         "read %s: node %x, last entry %d of term %d, damage: %s",
         shown,
@@ -314,7 +330,7 @@ def read_home(place: DataPlace, progress: ReportProgress = ignore) -> Home:
         directory.last.term,
         [finding.kind for finding in directory.damage],
     )
-    home = Home(place.path, shown, directory, owner, id, by_id, tables, archived)
+    home = Home(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
     if archived:
         try:
             with explained("read", shown, sudo=True):
@@ -347,17 +363,18 @@ def as_before_its_recovery(home: Home, progress: ReportProgress = ignore) -> Hom
     return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
 
 
-def _application_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
-    """The tables of the application's database, and its names for the members, by address. Its files often lack
-    them."""
-    names = dict(owner.names)
+def _application_tables(copies: Copies, owner: Owner, members: Sequence[StoredMember]) -> tuple[Tables, dict[int, str]]:
+    """The tables of the application's database, and its names for the members, by id. Its files often lack them."""
+    ids = {member.address: member.id for member in members}
+    names = {ids[address]: name for address, name in owner.names.items() if address in ids}
     for family in applications.ALL:
         tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
         if sql := family.members_sql(tables):
             with suppress(ValueError, TypeError, AttributeError):
-                names |= {
-                    member.address: member.name for member in map(family.member, copies.rows(family.database, sql))
-                }
+                for member in map(family.member, copies.rows(family.database, sql)):
+                    # Juju has the id, but no port, or no address at all. The others have only the address.
+                    if id := member.id or ids.get(member.address):
+                        names[id] = member.name
             return tables, names
     return {}, names
 
@@ -401,7 +418,8 @@ def plan(
         after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
     _check_addresses(after)
     recovery = Recovery(application, list(homes), source, target, before, after, machine=machine)
-    recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.directory) for home in homes})
+    directories = {home.shown: (home.id, home.directory) for home in homes}
+    recovery.losses = describe_losses(source.shown, directories, source.left_behind)
     recovery.obstacles = _obstacles(recovery, library)
     return recovery
 

@@ -138,8 +138,11 @@ def _about_the_lost(recovery: Recovery) -> Iterator[str]:
         old = {member.id: member.address for member in recovery.before}
         exposed = [old[member.id] for member in recovery.kept if member.address in old.values()]
         moves = " ".join(f"--move {quote(f'{address}=NEW_ADDRESS')}" for address in exposed)
+        # Applications dial the port of their own settings, so no new member could join at another one.
+        is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
+        new = "a new address or port" if is_plain else "a new IP address with the same port"
         step += (
-            f" If nobody can ensure that, a new address or port protects the recovered cluster: run `{undo}` now, and "
+            f" If nobody can ensure that, {new} protects the recovered cluster: run `{undo}` now, and "
             f"repeat the recovery with `{moves}`."
         )
     yield step
@@ -156,6 +159,8 @@ def _is_protected_by_a_move(recovery: Recovery) -> bool:
 def _growing(recovery: Recovery) -> Iterator[str]:
     application = recovery.application
     first, *others = recovery.kept
+    if application is not PLAIN and first.address.isdecimal():  # a server that is not clustered has no real address
+        return
     is_bare = recovery.target.owner.kind == BARE and not recovery.target.saved
     has_only_moved = bool(recovery.moved) and not recovery.lost
     if application is PLAIN and is_bare:  # no program assigns the roles

@@ -142,6 +142,23 @@ def lacking_files(application: Application, saved: SavedMember | None) -> list[s
     return [*saved.absent, *saved.withheld, *saved.unusable()]
 
 
+class SavedFolder(Folder):
+    """The saved files, as they were in and beside the member's data directory. It has no log."""
+
+    def __init__(self, saved: SavedMember) -> None:
+        super().__init__("")
+        self._saved = saved
+
+    def names(self) -> list[str]:
+        return []
+
+    def open(self, name: str) -> BinaryIO:
+        path = os.path.normpath(os.path.join(self._saved.application.files.data, name))
+        if path not in self._saved.files:
+            raise FileNotFoundError(path)
+        return BytesIO(self._saved.files[path].content)
+
+
 def application_in(copies: Copies) -> Application:
     """The application that the tables of these databases suggest, for an archive that does not name one."""
     for database in sorted(applications.DATABASES):

@@ -23,9 +23,10 @@ from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
 from ...config.schema import number
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
+from ...history.log import caveats_about
 from ...history.reach import shown_time
 from ...output.console import Console
-from ...recovery.data_places import find_data
+from ...recovery.data_places import DataPlace, find_data
 from ...recovery.member_flaws import Grade
 from ...recovery.packed import PackedFolder, is_packed
 from ...recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
@@ -82,7 +83,7 @@ def archive(
 
     The node may be running. Only its files are read. Nodes remove old entries from their log, so run this command
     regularly, or use --every. Each run prints the period that the archive can restore. The exit code is 1 as long as
-    the archive has a gap that you have not accepted.
+    the archive has a gap that you have not accepted, or if the node is a spare and has nothing new.
 
     Examples:
       dqshell archive /var/lib/app/data /backup/app --keep 30d
@@ -151,8 +152,9 @@ def _archive_regularly(
             state = _directory_state(directory, call.application)
             if state is None or state != seen:
                 gc.collect()  # the last run has left large buffers, in too few objects to start the collector
-                _describe(console, to, form, _archive(call, directory, to, age, every))
-                seen = state
+                copied = _archive(call, directory, to, age, every)
+                _describe(console, to, form, copied)
+                seen = None if copied.is_left_behind else state  # a spare's files stay the same as it falls behind
             else:  # nothing is new, but monitoring must see that the archive is up to date
                 note_run(to)
         except InterfaceError:  # wrong usage, which no later attempt mends
@@ -184,6 +186,9 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
             for lack in copied.lacks:
                 console.tell("warning", lack, shown=True)
         assert store.last
+        copied.is_left_behind = _warn_if_left_behind(console, place)
+        if copied.stands_still:  # what is written below would renew the time, which must raise an alert instead
+            stack.callback(note_run, to, store.last_run)
         if why := why_too_seldom(place.files, every, store.last.entry, previous_last):
             console.tell("warning", why, shown=not copied.lacks)
         with explained("write", to):
@@ -192,8 +197,18 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
                 for note in remove_old(store, oldest, keep):
                     console.notice(note)
         _keep_member(console, LiveMember(place.path, call.application), to, call.values["with_keys"])
-    note_run(to)
+    if not copied.stands_still:
+        note_run(to)
     return copied
+
+
+def _warn_if_left_behind(console: Console, place: DataPlace) -> bool:
+    """Returns whether the node gets no changes. Raises Error."""
+    caveats = caveats_about(place)
+    for caveat in caveats:
+        console.warning(caveat)
+        console.tell("hint", "Keep an archive on the machine of a voter or a stand-by.", shown=True)
+    return bool(caveats)
 
 
 def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
@@ -240,7 +255,7 @@ def _advise_on_gaps(console: Console, to: str, overview: Survey) -> None:
 
 
 def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
-    """Describe an archive, after a run or by itself. Returns FAILED for a gap that is not accepted. Raises Error."""
+    """Describe an archive, after a run or by itself. Returns FAILED if it lacks something. Raises Error."""
     with explained("read", to):
         overview = survey(PackedFolder(to))
     unaccepted = [gap for gap in overview.gaps if gap not in overview.accepted]
@@ -257,7 +272,7 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
         console.paragraph(f"{_summary_line(to, overview)}; {copied.new} new")
     else:
         console.paragraph(_summary_line(to, overview))
-    if unaccepted or (copied and copied.lacks):
+    if unaccepted or (copied and (copied.lacks or copied.stands_still)):
         return ExitCode.FAILED
     return ExitCode.OK
 

@@ -111,7 +111,7 @@ def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
         "last_term": directory.last.term,
         "last_index": directory.last.index,
         "first_index": directory.first,
-        "members": [member_fields(member.id, member.address, member.role) for member in directory.members],
+        "members": [member_fields(member.id, member.address, member.role) for member in inspection.members],
         "snapshots": [{key: getattr(snapshot, key) for key in _SNAPSHOT_KEYS} for snapshot in directory.snapshots],
         "databases": [_object(name=name, size=size) for name, size in sorted(inspection.databases.items())],
         "damage": [_diagnosis_fields(diagnosis) for diagnosis in inspection.damage],
@@ -161,7 +161,7 @@ def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
     yield _labelled_line("last entry", last_entry)
     members = [
         (member.address, ROLE_NAMES[member.role], f"{member.id:x}", inspection.names.get(member.address, ""))
-        for member in directory.members
+        for member in inspection.members
     ]
     yield from _labelled_rows("members", members)
     databases = [(name, readable_size(size)) for name, size in sorted(inspection.databases.items())]
