@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ..backups.compressed import is_sqlite_file
 from ..driver import Listener
 from ..errors import ConfigurationError, InterfaceError
-from ..history.changes import INSERT
+from ..history.changes import INSERT, Change
 from ..history.history import history
 from ..history.log import Log, open_newest
 from ..history.opened import FileNode, open_file, open_moment, session_on
@@ -25,7 +25,7 @@ from ..recovery.page_file import scratch_database
 from ..system.atomic_file import scratch_error
 from . import dbctl
 from .clock import MAX_RENEWAL_GAP_SECONDS, renewal
-from .kine import COLUMNS, Kine, is_kine
+from .kine import COLUMNS, MARK_KEY, Kine, is_kine
 
 _TIME_MARGIN_SECONDS = 1800  # seconds by which the times in an archive may be off
 
@@ -36,6 +36,16 @@ class Past:
 
     since: float | None = None  # back to this time
     entries: int | None = None  # or so many entries of the raft log
+
+
+class Removal(NamedTuple):
+    """How a row has left the table.
+
+    The oldest part of a node's log has only some pages. So it may show a row, but not the tombstone that followed it.
+    """
+
+    entry: int  # the last one of the raft log that shows the row
+    is_compaction: bool  # so a later row had replaced it. After a DELETE by hand, it may have been the newest
 
 
 @dataclass
@@ -49,8 +59,10 @@ class Source:
     is_damaged: bool = False  # the newest entries are lost
     has_earlier: bool = False  # an archive reaches further back than it was read
     notices: list[str] = field(default_factory=list)  # what the user should know of it
+    caveats: list[str] = field(default_factory=list)  # that it may lack transactions
     warning: str = ""  # that it may be later than the time that was asked for
     entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
+    removals: dict[int, Removal] = field(default_factory=dict)  # of the revisions that only the log has
 
     def complete_after(self) -> int:
         """The revision after which no row is missing. Raises Error."""
@@ -115,14 +127,14 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
         index, remark, warning = _entry_at(log, database, at)
         notices.append(f"{database} as it was after entry {index}{remark}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), node, notices=notices + log.left_out(), warning=warning)
+    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=log.left_out(), warning=warning)
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
     if past:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         with _temporary_space():
-            source.entries = _add_compacted(node.connection, log, database, index)
+            _add_compacted(source, node.connection, log, database, index)
     return source
 
 
@@ -197,9 +209,8 @@ def _blob(value: object) -> bytes:
     return value if isinstance(value, bytes) else b""
 
 
-def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last: int) -> dict[int, int]:
-    """Put each row that the log has written or removed back into a copy of the table. Returns the entry of each."""
-    entries = {}
+def _add_compacted(source: Source, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
+    """Put each row that the log has written or removed back into a copy of the table, and note it in `source`."""
     revision = 2**63  # higher ones are from before a restore of the whole table
     if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
         [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
@@ -209,14 +220,25 @@ def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last
         f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{column}' for column in COLUMNS)})"
     )
     for step in history(log, log.first, last, database):
+        mark = _advanced_mark(step.changes)
         for change in step.changes:
             row = change.after or change.before
             if not row or not is_kine(change.table, row):
                 continue
             id = row["id"]
             if isinstance(id, int) and id <= revision:
-                connection.execute(insert, dict(row))
+                if connection.execute(insert, dict(row)).rowcount or id in source.removals:
+                    source.removals[id] = Removal(step.event.index, is_compaction=not change.after and id <= mark)
                 if change.change == INSERT:
-                    entries[id] = step.event.index
+                    source.entries[id] = step.event.index
     connection.execute("COMMIT")
-    return entries
+
+
+def _advanced_mark(changes: Sequence[Change]) -> int:
+    """The revision up to which a transaction has compacted the table; 0 if it was no compaction."""
+    for change in changes:
+        if change.after and change.after.get("name") == MARK_KEY and is_kine(change.table, change.after):
+            old, new = (change.before or {}).get("prev_revision", 0), change.after["prev_revision"]
+            if isinstance(old, int) and isinstance(new, int) and new > old:
+                return new
+    return 0

@@ -65,6 +65,8 @@ def file_source(call: Call, path: str, past: Past | None = None) -> Iterator[Sou
                 warn(console, notice)
             else:
                 console.notice(notice)
+        for caveat in source.caveats:
+            console.caveat(caveat)
         if source.warning:
             console.warning(source.warning)
         yield source

@@ -98,7 +98,14 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
         with options.file_source(call, path, Past(entries=entries)) as source:
             try:
                 name = _key(call, source.kine, words)
-                return undeletion(kine, source.kine, name, source.complete_after, is_last=not source.has_earlier)
+                return undeletion(
+                    kine,
+                    source.kine,
+                    name,
+                    source.complete_after,
+                    is_last=not source.has_earlier,
+                    removals=source.removals,
+                )
             except (NotThere, PartlyThere, ProgrammingError):
                 if not source.has_earlier:
                     raise

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
 from ...errors import Error, Refused
 from ...system.shell_command import shell_command
+from ...wording import listed
 from ..kine import Kine, NewestRow, Row
 from ..resources import DEFINITIONS, NAMESPACES, ROOT, ObjectKey, split
+from ..sources import Removal
 from ..values import dig, is_being_deleted, peek
 from .declared import CLAIMS, PODS, REVISIONS, ObjectState, is_derived, lasting, states
 from .draft import Draft
@@ -21,6 +23,7 @@ from .steps import Action
 
 _FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
 _EARLIER = "Try an earlier time with --at, or an older backup."
+_MAX_NAMED_OBJECTS = 20
 # Finalizers that only wait, and so have done nothing yet.
 _PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
 
@@ -41,11 +44,18 @@ class _Former:
     since: int = 0  # the revision with which its deletion began; 0 if the source still has the object
 
 
-def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[], int], is_last: bool = True) -> Draft:
+def undeletion(
+    kine: Kine,
+    source: Kine,
+    name: str,
+    complete_after: Callable[[], int],
+    is_last: bool = True,
+    removals: Mapping[int, Removal] | None = None,
+) -> Draft:
     """Bring back an object from `source`, which may be `kine` itself, or cancel its deletion.
 
     `complete_after` returns the revision after which the source has all rows. Unless it `is_last`, the caller can offer
-    a source that reaches further back. Raises Error.
+    a source that reaches further back. `removals` has the rows that the source has only from a log. Raises Error.
     """
     draft = Draft(kine)
     key, present = split(name), draft.present(name)
@@ -57,7 +67,9 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
         raise NotThere(f"no deletion of {key} was found", advice=advice)
     if key.namespace:
         _check_namespace(draft, source, key.namespace)
-    if key.path in CONTAINERS and former.since:
+    vanished = _vanished(source, removals) if removals else {}
+    compacted = {other for other, removal in vanished.items() if removal.is_compaction}
+    if key.path in CONTAINERS and (former.since or name in compacted):
         _check_readable(former.state)
         if former.since <= complete_after() or former.state.is_terminating:
             # To cancel a deletion is urgent, and a definition is of use without its objects.
@@ -66,12 +78,16 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
                 raise PartlyThere(what, advice=advice)
             draft.leave_out(f"{what}. {advice}")
     _bring_back(draft, former.state)
-    _bring_back_declared(draft, source, _companions(kine, source, former))
+    companions = _companions(kine, source, former)
+    # If the log reaches back to this deletion, those that it lacks were earlier.
+    earlier = set() if name in compacted else compacted.intersection(state.name for state in companions)
+    _bring_back_declared(draft, source, [state for state in companions if state.name not in earlier])
     if present and present.is_terminating:
         _cancel_all(draft, present)
     _bring_back_claims_of_sets(draft, source)
     _bring_back_volumes(draft, source)
-    draft.warnings += omissions(draft, source, _expected(draft, source, former))
+    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *sorted(earlier)])
+    draft.warnings += _doubts(draft, name, vanished)
     return draft
 
 
@@ -129,6 +145,22 @@ def _former(kine: Kine, source: Kine, name: str, present: ObjectState | None) ->
     if former is None and present and present.is_terminating:
         return _Former(present)
     return former
+
+
+def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Removal]:
+    """Return the keys that look alive in the source, although their newest row has left the table."""
+    return {head.name: removals[head.id] for head in source.heads(ROOT) if not head.deleted and head.id in removals}
+
+
+def _doubts(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
+    """Yield warnings about what comes back without a tombstone, unless one DELETE took it with the object `name`."""
+    own = vanished.get(name)
+    if own and own.is_compaction:
+        yield f"the log lacks the deletion of {split(name)}, so it may also lack its last changes"
+        own = None
+    others = [step for step in draft.returning() if step.name != name and step.name in vanished]
+    if keys := [str(step.key) for step in others if vanished[step.name] != own]:
+        yield f"this also brings back what may have been deleted separately: {listed(keys, _MAX_NAMED_OBJECTS)}"
 
 
 def _before_deletion(source: Kine, name: str) -> _Former | None:
