@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import threading
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
@@ -10,10 +11,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.backups import followers
 from dqshell.driver import Session
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of, named_leader, wait_until
+from tests.facts import Facts
 from tests.history.altered import alter, alter_snapshots
 from tests.snapshots import launcher as with_snapshots
 
@@ -247,3 +250,17 @@ def test_a_standby_is_compared_although_it_names_no_leader(fresh_cluster: Cluste
     cluster.start(2)
     done = within(*servers, "compare", database, "--wait", "3")
     assert (done.code, "the tittle 7" in done.stdout) == (6, True), done
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_trigger_that_was_made_anew_is_not_called_a_vacuum(
+    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", 1.0)
+    servers = "-s", ",".join(cluster.addresses)
+    trigger = "CREATE TRIGGER noted AFTER INSERT ON t BEGIN SELECT 1; END"
+    assert within(*servers, "-y", database, f"CREATE TABLE t (a); {trigger}; DROP TRIGGER noted; {trigger}").code == 0
+    done = within(*servers, "compare", database)
+    assert (done.code, done.first) == (7, Facts("cannot tell", "VACUUM", "schema")), done
+    assert within(*shlex.split(done.stderr.splitlines()[-1])[1:]).code == 0
+    assert within(*servers, "compare", database).code == 0
