@@ -38,9 +38,6 @@ class Membership:
     unchecked: str = ""
     is_unread: bool = False
 
-    def at(self, address: str) -> Listed | None:
-        return next((member for member in self.members if member.address == address), None)
-
 
 def tables_sql(wanted: Collection[str]) -> str:
     """The query for the names of all tables, and for the columns of the `wanted` ones."""
@@ -76,7 +73,8 @@ def read(connection: Connection, database: str, assumed: Application | None) -> 
         return found
     members = _members(connection, application, tables)
     if members is None:
-        found.unchecked = f"the list of members in {database} has a form that dqshell does not know"
+        unknown = f"the list of members in {database} has a form that dqshell does not know"
+        found.unchecked = application.data_elsewhere(tables) or unknown
     else:
         found.members = members
     return found

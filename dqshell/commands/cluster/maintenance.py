@@ -7,7 +7,6 @@ from time import time
 
 import click
 
-from ...cluster.leadership import quorum_check
 from ...cluster.maintenance import drain as draining
 from ...cluster.maintenance import reboot_gate
 from ...cluster.maintenance.rolling.resume import give_up, stopped_at
@@ -125,7 +124,6 @@ def _drain_result(
 
 def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) -> Plan:
     """Add the quorum check to the plan, show it, and return it. Raises Refused if it is dangerous."""
-    needs_check = quorum_check.is_needed(plan, node)
     declined = ""
     if no_proof:
         declined = "--no-proof"
@@ -133,7 +131,7 @@ def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) ->
         declined = "to get one, run this again with --yes"  # a drain without steps asks nothing in a script
     plan = operator.with_quorum_check(plan, node, declined)
     operator.show_plan(plan)
-    if node.role == VOTER and operator.is_proven and not needs_check:
+    if node.role == VOTER and operator.is_proven and not plan.has_check:
         operator.explain(
             f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
         )
