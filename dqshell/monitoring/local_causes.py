@@ -13,6 +13,7 @@ from ..cluster.status.probe import ask_nodes
 from ..driver.routing.finding import Finding
 from ..driver.routing.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
+from ..recovery.disk import dropped_files
 from ..sandbox.node import installed_version
 from ..system.atomic_file import explained
 from .context import Context
@@ -39,15 +40,18 @@ def add_local_causes(findings: HealthFindings, context: Context, view: View, dir
         findings.unchecked.append(f"the node of this machine: {error.message}")
 
 
-def with_local_causes(error: ConfigurationError, context: Context) -> ConfigurationError:
-    """The error with more advice if an application's files do not even name the nodes, and its directory shows why."""
+def with_local_causes(error: ConfigurationError, context: Context, directory: str | None = None) -> ConfigurationError:
+    """The error with more advice if not even the nodes are known, and the node's directory shows a fault."""
     application = applications.by_name(context.application)
-    if application is None:
+    if application is None and directory is None:
         return error
     advice = [error.advice] if error.advice else []
-    with suppress(Error):
-        for directory in context.data_directories():
-            advice = [*map(str, choose(_causes_in_directory(context, None, application, directory))), *advice]
+    with suppress(Error, OSError):
+        for path in [directory] if directory else context.data_directories():
+            findings = choose(_causes_in_directory(context, None, application, path))
+            said = (error.advice or "").split()
+            advice = [*(str(one) for one in findings if not said or one.step.split() != said), *advice]
+            advice += [str(Finding(f"The node of {path} {fault}", cure)) for fault, cure in dropped_files(path)]
     return error.amended(advice="\n  ".join(advice))
 
 

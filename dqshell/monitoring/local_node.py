@@ -150,7 +150,7 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
 def _how_to_make_way(view: View, node: Node) -> str:
     application, name = view.application, view.names().get(node.address, "")
     if application is not None and (remove := application.remove_command(name, node.address, is_lost=True)):
-        return f"Let it join again after this, once, on another member: {remove}"
+        return f"{application.removal_effect} Let it join again after this, once, on another member: {remove}".lstrip()
     # By its id, so that a second run cannot remove the new member.
     remove = shell_command("dqshell", "remove", f"{node.id:x}")
     return f"It joins when that member is removed. On this machine, run: {remove}"

@@ -69,7 +69,8 @@ def causes(
         *_address_faults(inspection, application, view, address),
         *_file_faults(inspection, application, view, address),
     ]
-    if not faults and asked:
+    may_answer = inspection.running and not address and any(one.is_online for one in view.nodes)
+    if asked and not (faults or may_answer):
         faults.append(_about_the_process(inspection, application, view, address))
     yield from (replace(fault, text=f"{subject} {fault.text}", node=node) for fault in faults)
 
@@ -160,7 +161,8 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     if view.leader_is_confirmed:
         remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or application.dqshell("remove", address)
-        return f"Or move its data aside, and let it join again after this on another member: {remove}"
+        join = f"Or move its data aside, remove it, and let it join again. {application.removal_effect}".rstrip()
+        return f"{join} To remove it, run this on another member: {remove}"
     first = "Or, if most voters have kept their addresses, start those, and run this check again."
     objection, instead = application.move_objection(())
     if objection:
@@ -194,6 +196,8 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
         return Finding("is running, but was not asked, because the servers do not name that address", step)
     if inspection.running:
         step = f"See its log, or restart it. {service.restart_advice('For the restart, run')}".rstrip()
+        if address and any(node.named_leader == address for node in view.voters):
+            step = "Other voters name it as their leader, so keep it running. See its log, and check again."
         return Finding(f"{running}, and its files show no fault", step)
     if taken := why_running(inspection.place.path, [address]):
         step = f"To see which program has it, run: {shell_command('ss', '-ltnp')}"

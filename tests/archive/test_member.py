@@ -72,6 +72,7 @@ class Machine:
         self.data = self.home / (application.data if application else "")
         if name == "lxd":
             machines.lxd(self.root, addresses=ADDRESSES)
+            self.local("UPDATE raft_nodes SET role = 1 WHERE role = 2")  # a stand-by, as the archive of a spare fails
             self.local(f"CREATE TABLE config AS SELECT 'cluster.https_address' AS key, '{ONE}' AS value")
             write_pair(self.home, "server", "server")
             write_pair(self.home, "cluster")

@@ -72,3 +72,26 @@ def test_the_directory_of_a_running_node_is_found(fresh_cluster):
     name_node(node.home, node.id, node.address)
     Path(node.home, "cluster.yaml").write_bytes(b"")
     assert within("-s", node.address, "health").stdout == Facts("green", "cluster.yaml is empty", node.home)
+
+
+def test_a_dropped_segment_is_a_warning_until_it_is_moved_away(cluster, tmp_path):
+    data = tmp_path / "data"
+    data.mkdir()
+    name_node(data, cluster.nodes[0].id, cluster.addresses[0])
+    dropped = data / "corrupt-1798820446037451076-0000000000000003-0000000000000102"
+    dropped.touch()
+    words = "health", "-s", f"file://{data}/cluster.yaml"
+    done = within(*words)
+    assert (done.code, done.stdout) == (0, Facts("warning", dropped.name, "out of the data directory"))
+    dropped.rename(tmp_path / dropped.name)
+    assert "corrupt" not in within(*words).stdout
+
+
+def test_a_nameless_node_is_not_restarted_because_another_is_down(fresh_cluster, monkeypatch):
+    nodes = fresh_cluster(3)
+    monkeypatch.setattr("dqshell.recovery.data_owner._read_sandbox", lambda _: (0, ""))
+    monkeypatch.setattr("dqshell.recovery.data_owner._is_locked", lambda _: True)  # old releases have no lock
+    nodes.kill(3)
+    done = within("health", "-s", ",".join(nodes.addresses), "--directory", str(nodes.nodes[0].home))
+    assert done.stdout == Facts(nodes.addresses[2], "does not answer")
+    assert "restart" not in done.stdout

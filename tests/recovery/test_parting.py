@@ -78,6 +78,53 @@ def test_a_snapshot_does_not_hide_the_recovery(tmp_path, new_term, old_term, new
     assert "lost: nothing" not in plan(new, of_node(old, 2))
 
 
+READERS = pytest.mark.parametrize(
+    "words",
+    [
+        ("history",),
+        ("history", "--undo", "3"),
+        ("backup", "library", "copy.db", "--at", "now"),
+        ("library", "SELECT title FROM books"),
+    ],
+)
+
+
+@READERS
+@pytest.mark.parametrize(("new_term", "first"), [(1_000_001, 1), (1_000_001, 11), (2, 1)])
+def test_no_reader_chooses_a_side(tmp_path, monkeypatch, words, new_term, first):
+    monkeypatch.chdir(tmp_path)
+    new = side(tmp_path / "new", new_term, 12, is_recovered=True, first=first)
+    old = side(tmp_path / "old", 2, 12, first=first)
+    done = within(*words, "--directory", str(tmp_path))
+    assert (done.code, done.stdout, done.stderr) == (2, "", Facts("parted at a recovery", new, old))
+    assert within(*done.stderr.rpartition("dqshell ")[2].split()).stdout == Facts(
+        "12 transactions" if first == 1 else new
+    )
+
+
+@READERS
+@pytest.mark.parametrize(("is_recovered", "old_writes"), [(True, 0), (False, 1)])
+def test_readers_take_the_newest_log_of_one_side(tmp_path, monkeypatch, words, is_recovered, old_writes):
+    monkeypatch.chdir(tmp_path)
+    side(tmp_path / "new", 2, 2, is_recovered=is_recovered)
+    side(tmp_path / "old", 1, old_writes)
+    done = within(*words, "--directory", str(tmp_path))
+    assert (done.code, "parted" in done.stderr) == (0, False), done
+
+
+def test_a_copy_that_may_only_be_old_is_named_but_not_refused(tmp_path):
+    side(tmp_path / "new", 1_000_001, 12, is_recovered=True, first=11)
+    old = side(tmp_path / "old", 1, 0)
+    done = within("-q", "library", "SELECT count(*) FROM books", "--directory", str(tmp_path))
+    assert (done.code, done.stdout, done.stderr) == (0, "13\n", Facts(old, "may have parted"))
+
+
+def test_kube_chooses_no_side(tmp_path):
+    side(tmp_path / "new", 2, 2, is_recovered=True)
+    side(tmp_path / "old", 1, 2)
+    assert within("kube", "get", "pods", "--directory", str(tmp_path)).stderr == Facts("parted at a recovery")
+
+
 def test_a_log_that_ends_before_the_recovery_has_nothing_of_its_own(tmp_path):
     new = side(tmp_path / "new", 1_000_001, 2, is_recovered=True)
     assert within("inspect", new, side(tmp_path / "old", 1, 0)).stdout == Facts(f"newest: {new}", "has nothing")

@@ -211,11 +211,12 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
     from ...recovery.data_places import find_data
     from ...recovery.inspect import has_several_voters
     from ...recovery.losses import lacks_of_a_backup, unused_files
+    from ...recovery.spares import caveats_if_left_behind
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
         manifest, inspection = extract(place, database, path, console.progress, console.notice, examine)
-    caveats = []
+        caveats = caveats_if_left_behind(place, inspection.members)
     if has_several_voters(inspection):
         caveats.append(
             f"the backup includes the log up to entry {inspection.last.index}; its last entries may not be committed"
@@ -243,9 +244,12 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written, examine)
+        caveats = log.left_out()
     if warning:
         console.warning(warning)
-    return _Copy(manifest, [] if warning or moment.isdecimal() else [estimate_notice()])
+    elif not moment.isdecimal():
+        caveats.append(estimate_notice())
+    return _Copy(manifest, caveats)
 
 
 def _result(console: Console, title: str, path: str, manifest: Manifest) -> Result:
