@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 _PATIENCE = 120.0  # seconds for each step
+_HEARD_BEFORE = "SELECT count(*) FROM nodes WHERE coalesce(unixepoch(heartbeat), 0) <"
 _EMPTY_INSTANCE = {
     "source": {"type": "none"},
     "config": {"security.privileged": "true"},
@@ -163,7 +164,7 @@ class Cluster:
     def check_service(self, instance: str) -> None:
         """Raise Damage unless all members are online, an instance can be placed, and no profile is lost."""
         if offline := self.offline():
-            raise Damage(f"these members are offline: {', '.join(offline)}")
+            raise Damage(f"{instance}: these members are offline: {', '.join(offline)}")
         # Not with `lxc init`: just after a start, that can miss the end of the operation, and hang.
         operation = self.first.ask("POST", "/1.0/instances", {"name": instance, **_EMPTY_INSTANCE})
         try:
@@ -191,10 +192,13 @@ class Cluster:
             if member.process.poll() is not None:
                 raise Damage(f"{member.name} has ended")
         _kill(self.members)  # in an orderly shutdown, the last ones would wait for a quorum
+        started = int(time.time()) + 1
         for member in self.members:
             member.start()
         for member in self.members:
             member.wait_until_ready()
+        # A member may be online by a heartbeat from before, and offline a moment later.
+        wait_for(lambda: self.first.sql(f"{_HEARD_BEFORE} {started}") == [[0]], "a member answers no heartbeat")
         self.wait_until_settled()
         if (found := self.first.sql("SELECT * FROM pragma_integrity_check")) != [["ok"]]:
             raise Damage(f"SQLite finds faults: {found}")
