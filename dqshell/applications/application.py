@@ -81,6 +81,7 @@ class Application:
 
     in_memory: ClassVar[str] = ""  # why it must restart after a restore; continues a sentence that begins with `title`
     cached_tables: ClassVar[tuple[str, ...]] = ()  # patterns for the tables in which it overlooks changes by others
+    has_one_time_patches: ClassVar[bool] = False  # see Patch
     patches: ClassVar[tuple[Patch, ...]] = ()  # those that are known to work when they are repeated
 
     # Its files on this machine.
@@ -311,7 +312,9 @@ class Application:
         """The end of a sentence that says to restart every member, with the commands on lines of their own."""
         order = "on all members at the same time" if at_once else "on each member in turn"
         places = [self.home] if self.home else self.directories  # which tell how it is installed
-        commands = dict.fromkeys(self.service(place).with_quorum().restart for place in places)
+        commands = dict.fromkeys(filter(None, (self.service(place).with_quorum().restart for place in places)))
+        if not commands:
+            return f"restart {self.title} {order}"
         choice = ", with the line that suits its installation" if len(commands) > 1 else ""
         return "\n  ".join([f"restart {self.title} {order}{choice}:", *commands])
 
@@ -325,7 +328,8 @@ class Application:
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
         """What to do about a member that only the application lists. `nodes`: the number of dqlite's members."""
-        return f"If it is gone for good, {self.how_to_remove(member.name, member.address, is_lost=True)}"
+        remove = self.how_to_remove(member.name, member.address, is_lost=True)
+        return f"{self.removal_effect} If it is gone for good, {remove}".lstrip()
 
     def how_to_forget(self, member: Listed, is_lost: bool) -> str:
         """Like `how_to_remove`, for a member that has not finished joining."""

@@ -123,7 +123,6 @@ class TrustTable:
     fingerprint: str  # the column
     certificate: str | CertificateLink  # the column, or the way to another table
     member_type: int  # in the rows of members; the others are those of clients
-    was_run: bool = True  # False if we know it only from the application's source code
 
     @property
     def link(self) -> CertificateLink | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ipaddress
 import os
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from ..config import servers
@@ -19,7 +19,7 @@ from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.shell_command import shell_command
 from .application import Application, force_if, has_columns
-from .facts import Listed, MemberState, Phase, Tables
+from .facts import Listed, MemberState, Phase, Recovered, Tables
 from .member_files import MemberFiles, app_files, lasting_app_files
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
@@ -144,6 +144,11 @@ class Juju(Application):
 
     def how_to_restart_all(self, at_once: bool = False) -> str:
         return "restart jujud on all controllers, one at a time"
+
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+        for member in recovery.lost:
+            remove = self.how_to_remove(recovery.names.get(member.id, ""), member.address, is_lost=True)
+            yield f"To remove {recovery.named(member)} from Juju, {remove}"
 
 
 def _is_loopback(address: str) -> bool:

@@ -56,9 +56,9 @@ _IDENTITIES = Identities(
     table="nodes",
     trust=(
         # Since LXD 6.8.
-        TrustTable("identities", "identifier", _LINK, member_type=_MEMBER_IDENTITY_TYPE, was_run=False),
+        TrustTable("identities", "identifier", _LINK, member_type=_MEMBER_IDENTITY_TYPE),
         # LXD 5.21 to 6.7 has them as JSON.
-        TrustTable("identities", "identifier", "metadata", member_type=_MEMBER_IDENTITY_TYPE, was_run=False),
+        TrustTable("identities", "identifier", "metadata", member_type=_MEMBER_IDENTITY_TYPE),
         TrustTable("certificates", "fingerprint", "certificate", member_type=2),  # LXD 5.0, and Incus
     ),
     dependents=frozenset(
@@ -113,6 +113,7 @@ class _Family(Application):
     takes_in_again = True
     removal_effect = "Removing a member deletes the records of its instances and volumes."
     in_memory = "keeps its present settings and trusted clients in memory, and may write those settings back"
+    has_one_time_patches = True
     cached_tables = ("config", "certificates*", "identities*", "identity_*", "auth_groups*", "secrets")
 
     admin: ClassVar[tuple[str, ...]]  # the command for the daemon's own files
@@ -306,7 +307,7 @@ class _Lxd(_Family):
     patches = (
         Patch(
             "storage_set_volume_uuid_v2",
-            since_schema=73,
+            since_schema=73,  # LXD 5.21
             needed_to="make snapshots",
             tables=("storage_volumes", "storage_volumes_config"),
             is_missing_sql="SELECT EXISTS (SELECT id FROM storage_volumes "
@@ -314,7 +315,7 @@ class _Lxd(_Family):
         ),
         Patch(
             "cluster_config_volatile_uuid",
-            since_schema=75,
+            since_schema=78,  # LXD 6.6
             needed_to="change settings",
             tables=("config",),
             is_missing_sql="SELECT NOT EXISTS (SELECT 1 FROM config WHERE key = 'volatile.uuid')",
@@ -346,7 +347,7 @@ class _Incus(_Family):
 
 
 def _is_unclustered(recovery: Recovered) -> bool:
-    return recovery.kept[0].address in _NOT_CLUSTERED and not recovery.lost
+    return [member.address for member in recovery.kept] == ["1"]
 
 
 def _certificate_sql(tables: Tables) -> str:

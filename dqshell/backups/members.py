@@ -22,14 +22,16 @@ from dataclasses import replace
 from .. import applications
 from ..applications.facts import Identities, Listed
 from ..driver import Session
+from ..driver.routing.cluster_identity import FIRST_IDS
 from ..errors import Refused
 from ..system.shell_command import shell_command
 from ..wording import listed
 from . import member_edits
 from .certificate_edits import CertificateEdits
 from .member_readback import edit_and_check
+from .reloading import Reloading
 from .restore import content_of
-from .roster import Pair, Roster, identity, pair_up, read_roster
+from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
 from .sqlite_file import SqliteFile
 from .unfinished import UNFINISHED
 
@@ -44,6 +46,7 @@ class MemberCheck:
         self._application = applications.PLAIN
         self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
         self._compared: list[Listed] = []
+        self._reloading: Reloading | None = None
 
     def reconcile(self) -> None:
         """Make `source` read as if it had today's members, or raise Refused. Changes neither file nor database."""
@@ -63,6 +66,23 @@ class MemberCheck:
                 f"not checked: whether {self._source.name} has the present members of {application.title}, because "
                 f"{database} does not say who they are. If it has others, they will refuse each other"
             )
+
+    def warn_of_restart(self) -> None:
+        """Say what the application needs after the restore. A copy in a sandbox needs nothing."""
+        database, known = self._session.database, self._session.network.application
+        reloading = self._reloading
+        if reloading is None:
+            application = known or applications.by_tables(self._source.content)
+            # Only the application's own database lists the members, by which a copy is recognised.
+            if (
+                application is None
+                or not application.uses(database)
+                or (database == application.database and not known)
+            ):
+                return
+            reloading = Reloading(application)
+        for warning in reloading.warnings(self._source.name):
+            self._warn(warning)
 
     def check_unchanged(self) -> None:
         """Call this after the question, which may have waited for long."""
@@ -88,13 +108,18 @@ class MemberCheck:
         with session.network.connect(session.node or session.addresses[0]) as leader:
             self._nodes = {node.id: node.address for node in leader.cluster()}
         members = list(filter(self._has_node, live.members))
+        # The first node of most clusters has the same id, so that alone does not tell the cluster from a sandbox.
+        if session.network.application is None and all(one.id in FIRST_IDS and not one.address for one in members):
+            return None
         return replace(live, members=members) if members else None
 
     def _has_node(self, member: Listed) -> bool:
         if member.id is None:
             return member.address in self._nodes.values()
-        # The id is not enough, because the first node of most clusters has the same. Juju's addresses have no port.
-        return self._nodes.get(member.id, "").rpartition(":")[0].strip("[]") == member.address
+        if member.id not in self._nodes:
+            return False
+        host = self._nodes[member.id].rpartition(":")[0].strip("[]")
+        return member.id not in FIRST_IDS or member.address in ("", host)  # Juju keeps no port, or no address
 
     def _compare(self, live: Roster) -> None:
         application, file = self._application, self._source.name
@@ -111,7 +136,7 @@ class MemberCheck:
         if joined:
             raise self._lacks(joined, saved, unpaired)
         for member in unpaired:
-            if taken := [one for one in live.members if member.name == one.name or member.address == one.address]:
+            if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
                 raise _refusal(
                     f"the member {_named(taken)} has the name or the address that another one has in {file}",
                     self._how_to_rebuild(saved),
@@ -127,17 +152,14 @@ class MemberCheck:
                     f"{file} has the member {_named([member])}, which is not in this cluster. {application.title} will "
                     f"list it as offline. To remove it with all its objects after the restore, {remove}"
                 )
-        if _release(saved) < _release(live):
-            self._warn(
-                f"{file} is from an older release of {application.title}. After the restore, restart "
-                f"{application.title} on all members at the same time, so that it upgrades the database. Requests may "
-                "fail until then"
-            )
+        self._reloading = Reloading.after_comparing(application, self._source, saved, live)
 
     def _refuse_newer(self, saved: Roster, live: Roster) -> None:
-        ours, theirs = _release(live), _release(saved)
+        ours, theirs = live.release, saved.release
         if self._application.identities:  # the API's version comes last, and can be put right
             ours, theirs = ours[:-1], theirs[:-1]
+        if saved.schema:  # in the middle of an upgrade, some members are ahead of the data
+            theirs = max((saved.schema,), saved.oldest_release[:1])
         if ours and theirs > ours:
             title = self._application.title
             raise _refusal(
@@ -178,8 +200,6 @@ class MemberCheck:
         for old, new in pairs:
             if old.name != new.name:
                 text += f". What belonged to {old.name} will belong to {new.name}"
-        if live.trust and not live.trust.was_run:
-            text += f". That was not tested with this release of {title}"
         self._warn(text)
 
     def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
@@ -237,14 +257,8 @@ class MemberCheck:
         return f" To read the file without restoring it, run:\n  {look}"
 
 
-def _release(roster: Roster) -> tuple[int, ...]:
-    """Numbers that grow with the release: those of the schema, and last that of the API."""
-    newest = max(tuple(member.version.values()) for member in roster.members)
-    return (max(roster.schema, newest[0]), *newest[1:]) if newest else ()
-
-
 def _named(members: Sequence[Listed]) -> str:
-    return listed([f"{member.name} ({member.address})" for member in members])
+    return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])
 
 
 def _refusal(what: str, advice: str) -> Refused:

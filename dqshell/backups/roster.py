@@ -53,6 +53,17 @@ class Roster:
         """Whether any certificate of a member was found in a form that we know."""
         return any(entry.pem for entry in self.certificates.values())
 
+    @property
+    def release(self) -> tuple[int, ...]:
+        """Numbers that grow with the release of the newest member: those of the schema, and last that of the API."""
+        newest = max(tuple(member.version.values()) for member in self.members)
+        return (max(self.schema, newest[0]), *newest[1:]) if newest else ()
+
+    @property
+    def oldest_release(self) -> tuple[int, ...]:
+        """The same for the oldest member. The data is upgraded only when the last one is."""
+        return min((tuple(one.version.values()) for one in self.members if not one.is_pending), default=())
+
     def pem(self, fingerprint: Value) -> str:
         """The certificate with which a member of this fingerprint is let in; "" if it is not."""
         return self.certificates[fingerprint].pem if fingerprint in self.certificates else ""
@@ -61,6 +72,11 @@ class Roster:
 def identity(member: Listed) -> tuple[object, ...]:
     """What the member itself, or the others, would not accept to be different."""
     return member.name, member.address, member.id, member.certificate
+
+
+def have_same_address(one: Listed, other: Listed) -> bool:
+    """Some releases of Juju keep no addresses."""
+    return bool(one.address) and one.address == other.address
 
 
 def read_roster(query: Query, application: Application) -> Roster | None:
@@ -119,7 +135,7 @@ def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]
         # This comes first, because a member may have been given the former name of another.
         lambda old, new: is_same_cluster and (old.row, old.address) == (new.row, new.address),
         lambda old, new: old.name == new.name,
-        lambda old, new: old.address in (new.address, unclustered),
+        lambda old, new: have_same_address(old, new) or old.address == unclustered,
     ]
     olds, news = list(saved.members), list(live.members)
     pairs = []

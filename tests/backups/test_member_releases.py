@@ -67,7 +67,7 @@ def test_the_same_cluster_gets_exactly_the_file(scene, name):
     scene.has(sql)
     before = scene.dump()
     scene.rows("DELETE FROM instances")
-    assert "warning" not in scene.restore(sql)
+    assert scene.restore(sql).count("warning") == 1  # about the restart
     assert scene.dump() == before
 
 
@@ -85,7 +85,7 @@ def test_a_restore_undoes_damage_to_the_certificates(scene, accident):
     scene.has(sql)
     before = scene.dump()
     scene.rows(accident)
-    assert "warning" not in scene.restore(sql)
+    assert scene.restore(sql).count("warning") == 1  # about the restart
     assert scene.dump() == before
 
 

@@ -100,7 +100,7 @@ def scene(addresses, tmp_path):
 def test_unchanged_members_get_exactly_the_file(scene, addresses, accident):
     before = scene.dump()
     scene.rows(accident)
-    assert "member" not in scene.restore(lxd("abc", addresses))
+    assert "members" not in scene.restore(lxd("abc", addresses))
     assert scene.dump() == before
 
 
@@ -208,7 +208,7 @@ def test_microcluster_takes_only_a_backup_of_its_present_members(scene, addresse
     for id, address in enumerate(addresses):
         sql += f"INSERT INTO core_cluster_members VALUES ({id}, 'm{id}', '{address}', 'voter', 'PEM');"
     scene.has(sql)
-    assert "warning" not in scene.restore(sql)
+    assert scene.restore(sql).count("warning") == 1  # about the restart
     for change in "UPDATE core_cluster_members SET certificate = 'old'", "DELETE FROM core_cluster_members":
         said = scene.restore(f"{sql} {change} WHERE id = 1;", code=7)
         assert f"m1 ({addresses[1]})" in said
@@ -223,5 +223,5 @@ def test_juju_takes_only_a_backup_of_its_present_members(fresh_cluster, tmp_path
     sql = f"""CREATE TABLE controller_node (controller_id, dqlite_node_id, dqlite_bind_address);
         INSERT INTO controller_node VALUES ('0', '{node.id}', '{node.address.rpartition(":")[0]}');"""
     scene.has(sql)
-    assert "warning" not in scene.restore(sql)
+    assert scene.restore(sql).count("warning") == 1  # about the restart
     assert "controller-0" in scene.restore(f"{sql} UPDATE controller_node SET dqlite_node_id = '77';", code=7)

@@ -164,6 +164,20 @@ def test_the_backup_of_an_unclustered_server_fits_a_cluster_of_one(rack: Rack, k
 
 
 @both
+def test_restored_settings_count_after_the_advised_restart(rack: Rack, kind: type[Incus]) -> None:
+    application = kind(rack.add(1))
+    [one] = application.hosts
+    config, key = f"{application.client} config", "images.auto_update_interval"
+    one.as_root(f"{config} set {key}=12")
+    back_up(application)
+    one.as_root(f"{config} set {key}=99")
+    [restart] = [line for line in restore(application, one).err.splitlines() if line.startswith("  sudo")]
+    assert one.as_root(f"{config} get {key}").out.strip() == "99"
+    one.run(restart)
+    assert one.as_root(f"{config} get {key}").out.strip() == "12"
+
+
+@both
 def test_backups_of_other_releases(rack: Rack, kind: type[Incus]) -> None:
     """The hosts have only one release, so the file is edited."""
     application = kind(rack.add(2))

@@ -53,6 +53,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
             console.notice(f"{database} keeps its old content until the end, and then loses all that programs wrote")
         for notice in plan.growth():
             console.notice(notice)
+        members.warn_of_restart()
         if dry_run:
             _try_out(console, session, plan)
             return _result(str(plan), plan, file, dry_run=True)

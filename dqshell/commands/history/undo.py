@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ...errors import Refused
 from ...history.changes import UPDATE, Change
 from ...history.lines import masked
 from ...history.log import open_newest
 from ...history.selection import application_of, during, is_noise
-from ...history.undo import Span, read_undone, undo, undo_with_advice
+from ...history.undo import Span, Undone, read_undone, undo, undo_with_advice
 from ...kube.guards import check_undo
+from ...output.console import Console
 from ...recovery.data_places import find_data
 from ...recovery.packed import PackedFolder
 from ...system.shell_command import shell_command
@@ -36,6 +39,8 @@ def print_undo(
     console = call.console
     first, last = min(span[0] for span in spans), max(span[1] for span in spans)
     with find_data([directory]) as places, open_newest(during(places, str(first), str(last)), is_lazy=True) as log:
+        for notice in log.left_out():
+            console.caveat(notice)
         undone = read_undone(log, spans, database, is_noise)
         changes = [Change(row.table, UPDATE, row.key, row.before, row.after) for row in undone.rows]
         check_undo(changes)
@@ -55,6 +60,16 @@ def print_undo(
     call.show(Result([{"database": undone.database, "sql": script}], [], lines))
     if undone.left_out:
         console.notice(f"the heartbeat updates in {undone.left_out} of these entries are not undone")
+    _warn_of_restart(console, undone, directory)
+
+
+def _warn_of_restart(console: Console, undone: Undone, directory: str) -> None:
+    application = application_of(undone.tables)
+    if application is None or not any(map(application.caches, {row.table.name for row in undone.rows})):
+        return
+    home = next((home for home in application.directories if f"{home}/" in os.path.realpath(directory)), "")
+    restart = replace(application, home=home).how_to_restart_all()
+    console.warning(f"{application.title} {application.in_memory}. Right after you have run this SQL, {restart}")
 
 
 def _command(database: str, spans: Sequence[Span], options: Sequence[str]) -> str:
