@@ -6,6 +6,7 @@ from contextlib import closing
 
 import pytest
 
+from dqshell.applications.juju import JUJU
 from dqshell.driver import Session
 from tests.cli.program import within
 from tests.config.machines import cluster_yaml, write
@@ -93,3 +94,56 @@ def test_the_query_cannot_write(juju):
     assert juju("models", "--query", "DELETE FROM unit").code == 7
     assert juju("models", "--query", "SELECT 1; DELETE FROM unit").code != 0
     assert juju("shop", "SELECT count(*) FROM unit").stdout == "1\n"
+
+
+@pytest.mark.parametrize("folder", ["saved", "./saved"])
+def test_a_backup_of_the_controller_says_that_it_lacks_the_models(juju, tmp_path, monkeypatch, folder):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "saved").mkdir()
+    done = juju("backup", folder)
+    assert (done.code, "models of Juju are not in it" in done.stderr, "no model" in done.stderr) == (0, True, False)
+    assert "shop" in juju(*done.stderr.splitlines()[-1].split()[1:], way=()).stdout
+    assert "models" not in juju("backup", "shop", folder).stderr
+
+
+def test_only_a_word_that_must_be_a_database_is_missed_among_the_models(juju):
+    assert "no model" not in juju("export", "model").stderr
+    assert "no model 'shpo'" in juju("backup", "shpo", "-").stderr
+
+
+@pytest.mark.parametrize("name", ["controller", "shop"])
+def test_all_controllers_must_restart_after_a_restore(juju, tmp_path, name):
+    file = str(tmp_path / "copy.db")
+    assert juju("backup", name, file).code == 0
+    done = juju("restore", "-q", "--force", "--yes", file, name)
+    assert (done.code, "restart jujud on all controllers" in done.stderr) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("theirs", "ours"),
+    [
+        (".switch model-shop", ".use"),
+        (".ddl model", ".schema"),
+        (".fk-list a b", "\\d"),
+        (".describe-cluster", ".nodes"),
+    ],
+)
+def test_the_commands_of_jujus_shell_lead_to_ours(juju, theirs, ours):
+    done = juju(stdin=f"{theirs}\n")
+    assert (done.code, ours in done.stderr.partition("hint:")[2]) == (1, True)
+
+
+def test_juju_3_is_said_to_keep_its_data_in_mongodb(launcher, tmp_path):
+    with running_sandbox(1, STEADY_LATENCY_MS, launcher) as sandbox:
+        write(tmp_path, "/var/lib/juju/dqlite/cluster.yaml", cluster_yaml(sandbox.addresses))
+        with Session(sandbox.addresses, "controller") as controller:
+            for table in "lease", "change_log", "change_log_namespace":
+                controller.run(f"CREATE TABLE {table} (id)")
+        for words, code in (["health"], 0), (["models"], 1), (["backup", str(tmp_path)], 0):
+            done = within("-C", "juju", *words, DQSHELL_ROOT=str(tmp_path))
+            assert (done.code, "MongoDB" in done.stdout + done.stderr) == (code, True), done
+
+
+@pytest.mark.parametrize("place", ["autocert_cache.data", "model_migration.target_macaroons"])
+def test_private_keys_and_macaroons_are_secrets(place):
+    assert JUJU.is_secret(*place.split("."), {})

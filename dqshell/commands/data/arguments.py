@@ -43,7 +43,7 @@ def is_database(call: Call, word: str) -> bool:
     return (
         word == configured_database(call)
         or (word.isprintable() and Databases(settings.databases()).has_anywhere(word))
-        or call.database_named(word) != word
+        or call.database_named(word, is_guess=True) != word
     )
 
 

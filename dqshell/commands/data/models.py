@@ -13,7 +13,7 @@ from ...render.renderer import Renderer
 from ...sqltext.statement import Statement
 from ...wording import counted
 from ..framework.call import Call
-from ..framework.juju_models import Model, keeper, of_cluster
+from ..framework.juju_models import Model, keeper, of_cluster, why_none
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind
 from ..framework.result import Result
@@ -46,7 +46,7 @@ def models(call: Call, *, query: str | None) -> Result | ExitCode:
         raise InterfaceError("this cluster is not known to have models", advice=advice)
     all_models = of_cluster(application, call.target, call.console)
     if not all_models:
-        raise Error(f"{application.database} has no models, or lists them in a way that dqshell does not know")
+        raise Error(why_none(application, call.target, call.console))
     if query is None:
         return Result.table(
             ("name", "owner", "database"), [(model.name, model.owner, model.database) for model in all_models]

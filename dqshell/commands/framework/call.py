@@ -287,10 +287,11 @@ class Call:
 
         return data_directories(self.environment.variables, self.application)
 
-    def database_named(self, word: str) -> str:
+    def database_named(self, word: str, is_guess: bool = False) -> str:
         """The database that an argument stands for: itself, unless it is the name of a model. Raises Error.
 
-        A command that works on files finds the models there, because the cluster may be down.
+        A command that works on files finds the models there, because the cluster may be down. `is_guess`: the word may
+        as well be a file or a table, so it is not worth a notice if no model has that name.
         """
         values = self.values
         # Not every command has these options.
@@ -309,8 +310,10 @@ class Call:
             return word
         console = early_console(self.environment, values)  # the command has not chosen its own yet
         if directory or values.get("at") or "servers" not in values:
-            return juju_models.in_directory(word, application, directory or self.data_directories()[0], console)
-        return juju_models.in_cluster(word, application, self.target, console)
+            models = juju_models.in_directory(word, application, directory or self.data_directories()[0], console)
+        else:
+            models = juju_models.of_cluster(application, self.target, console)
+        return juju_models.choose(word, models, console, is_guess)
 
     def leadership_moved(self) -> None:
         """Say that this command has moved the leadership, for the session of a prompt."""
@@ -385,10 +388,10 @@ class AtPrompt(Call):
         self.journal = session.journal
         self.must_be_fresh = shell.console.must_be_fresh
 
-    def database_named(self, word: str) -> str:
+    def database_named(self, word: str, is_guess: bool = False) -> str:
         from . import juju_models
 
-        return juju_models.for_session(word, self._session, self.console)
+        return juju_models.for_session(word, self._session, self.console, is_guess)
 
     def has_database(self) -> bool:
         return self.database is not None and not self._session.is_new()

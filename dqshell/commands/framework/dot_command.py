@@ -275,4 +275,14 @@ _ADVICE_FOR_MISSING_COMMANDS = {
     "status": ".show shows the connection, and .nodes the cluster.",
     "undo": "Use ROLLBACK before a commit. Afterwards, the subcommand `history` writes the SQL that undoes a change.",
     "views": r".tables lists the views with the tables, and \dv lists only them.",
+    # Those of Juju's shell.
+    "switch": "To switch to another database or model, type: .use NAME",
+    "ddl": "To see the definition of a table, type: .schema TABLE",
+    "triggers": ".schema TABLE shows a table with its triggers.",
+    **dict.fromkeys(
+        ("fk-list", "fk_list", "foreign-key-list"), r"\d TABLE shows the foreign keys from and to a table."
+    ),
+    "describe-cluster": ".nodes shows the cluster.",
+    "change-log": "To see Juju's latest changes, type: SELECT * FROM change_log ORDER BY id DESC LIMIT 20;",
+    "change-stream": "To see how far Juju's controllers have read, type: SELECT * FROM change_log_witness;",
 }

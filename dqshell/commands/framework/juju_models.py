@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -13,8 +12,6 @@ from ...cluster.status.target import Target
 from ...driver import Session
 from ...errors import InterfaceError
 from ...output.console import Console
-
-_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 @dataclass(frozen=True)
@@ -54,31 +51,34 @@ def of_cluster(application: Application, target: Target, console: Console) -> li
         return read(application, session)
 
 
+def why_none(application: Application, target: Target, console: Console) -> str:
+    """A sentence for a running cluster in which no models were found. Raises Error."""
+    with target.session(application.database, console, readonly=True, create=True) as session:
+        if elsewhere := application.data_elsewhere(tables_of(session.run(tables_sql(())).fetchall())):
+            return f"{application.database} has no models: {elsewhere}"
+    return f"{application.database} has no models, or lists them in a way that dqshell does not know"
+
+
 def keeper_of(name: str, cluster: str | None, directory: str | None) -> Application | None:
     """The application of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
     application = applications.by_name(cluster)
     if application is None and directory:
         application = applications.by_path(applications.PLAIN, directory)
-    if application is not None and application.model_tables and _may_be_model(name, application):
+    if application is not None and application.model_tables and not application.uses(name):
         return application
     return None
 
 
-def in_cluster(name: str, application: Application, target: Target, console: Console) -> str:
-    """The database of the model with this name; or the name itself. Raises Error."""
-    return _choose(name, of_cluster(application, target, console), console)
-
-
-def for_session(name: str, session: Session, console: Console) -> str:
+def for_session(name: str, session: Session, console: Console, is_guess: bool = False) -> str:
     """The database that `.use NAME` means: that of the model with this name, or the name itself. Raises Error."""
     application = keeper(session.network.application, [session.database, *session.known_databases])
-    if application is None or not _may_be_model(name, application):
+    if application is None or application.uses(name):
         return name
-    return in_cluster(name, application, Target.of(session), console)
+    return choose(name, of_cluster(application, Target.of(session), console), console, is_guess)
 
 
-def in_directory(name: str, application: Application, directory: str, console: Console) -> str:
-    """The database of the model with this name, by the newest data in a directory; or the name itself."""
+def in_directory(name: str, application: Application, directory: str, console: Console) -> list[Model]:
+    """The models by the newest data in a directory; none if `name` is that of a database there."""
     from ...history.log import open_newest
     from ...history.opened import open_moment, session_on
     from ...recovery.data_places import find_data  # only the clusters of one application need these
@@ -86,19 +86,15 @@ def in_directory(name: str, application: Application, directory: str, console: C
     with find_data([directory]) as places, open_newest(places) as log:
         databases = list(log.databases())
         if name in databases or application.database not in databases:
-            return name
+            return []
         with (
             open_moment(log, application.database, log.last, "models") as node,
             session_on(node, application.database, console) as session,
         ):
-            return _choose(name, read(application, session), console)
+            return read(application, session)
 
 
-def _may_be_model(name: str, application: Application) -> bool:
-    return name != application.database and not _UUID.fullmatch(name)
-
-
-def _choose(name: str, models: Sequence[Model], console: Console) -> str:
+def choose(name: str, models: Sequence[Model], console: Console, is_guess: bool) -> str:
     """The database of the model with this name, or else the name itself. Raises InterfaceError.
 
     NAME, OWNER/NAME and model-NAME are accepted, as in Juju's own shell.
@@ -112,6 +108,6 @@ def _choose(name: str, models: Sequence[Model], console: Console) -> str:
     if matches:
         console.detail(f"the model {matches[0].full_name} has the database {matches[0].database}")
         return matches[0].database
-    if models:
+    if models and not is_guess:
         console.notice(f"there is no model {name!r}; `models` lists them")
     return name
