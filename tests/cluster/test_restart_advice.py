@@ -10,7 +10,7 @@ from dqshell.cluster.status.application_health import judge
 from dqshell.cluster.status.application_members import Membership
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.restart_advice import advise_restart
-from dqshell.driver import STANDBY, VOTER
+from dqshell.driver import SPARE, STANDBY, VOTER
 from tests.cluster.views import Cluster, voters
 from tests.config import machines
 from tests.facts import Facts
@@ -39,11 +39,21 @@ def test_a_drained_voter_may_go_down():
     assert (ADVICE in advice(cluster, 1), advice(cluster, 3)) == (False, ADVICE)
 
 
-def test_a_fault_that_was_seen_or_a_node_that_does_not_help_may_be_restarted():
+def test_a_needed_voter_keeps_running_even_if_its_fault_was_seen():
     cluster = Cluster(VOTER, VOTER, VOTER, STANDBY)
     cluster.kill(3)
-    assert advice(cluster, 2, is_fault_seen=True) == Facts("down during the restart", ADVICE)
+    said = advice(cluster, 2, is_fault_seen=True)
+    assert (said, "estart" in said) == (Facts("keep it running", "n3.invalid:1"), False)
+    assert advice(voters(2), 2, is_fault_seen=True) == Facts("down during the restart", ADVICE)
     assert [advice(cluster, 3), advice(cluster, 4)] == [ADVICE, ADVICE]
+
+
+def test_an_absent_member_that_has_lost_its_vote_comes_back_before_a_restart():
+    cluster = Cluster(VOTER, VOTER, SPARE)
+    cluster.kill(3)
+    for is_fault_seen in False, True:
+        said = advice(cluster, 1, is_fault_seen)
+        assert (said, ADVICE in said) == (Facts("n3.invalid:1"), False)
 
 
 def test_a_cluster_that_never_tolerates_a_failure_is_left_a_way_out():

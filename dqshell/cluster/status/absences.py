@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...applications.facts import Phase
+from ...driver import VOTER
 from ...driver.routing.absent import Absent, health_elsewhere
 from ...driver.routing.finding import Fact, Finding
 from ...system.shell_command import shell_command
 from .agreement import about
-from .node import Node, View
+from .node import ALONE, Node, View
 
 
 def about_absence(node: Node, view: View, is_brief: bool) -> Finding:
@@ -20,8 +22,45 @@ def about_absence(node: Node, view: View, is_brief: bool) -> Finding:
     not_down = briefly_about(absent, view) if is_brief else absent.about_those_not_down()
     step = not_down or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
-        step += f" If it is gone for good, {_how_to_remove(node, view)}"
+        step += f"{_effect_of_removal(view)} If it is gone for good, {_how_to_remove(node, view)}"
     return about(node, f"{state}: {node.error}", step, Fact.ABSENT)
+
+
+def about_lone_voter(node: Node, view: View) -> Finding:
+    """A member that `would_lead_alone`. Its log only seems to match the leader's, so it never catches up."""
+    stop = "Stop it now"
+    if not view.majority_answers:
+        stop = "Writes need its vote, so first start the other voters. Then stop it"
+    step = (
+        f"{stop}, and move its data aside. It can only come back as a new member.{_effect_of_removal(view)} To remove "
+        f"it, {_how_to_remove(node, view)}"
+    )
+    text = f"would lead alone after a failover, and lose confirmed writes: {ALONE}"
+    return about(node, text, step, Fact.WRONGLY_LISTED)
+
+
+def how_a_vote_returns(view: View) -> str:
+    """The step for too few voters if a member is away, whose vote its program may have taken; otherwise ""."""
+    application = view.application
+    for node in view.nodes:
+        is_away = node.is_evacuated or not (node.is_online or node.is_replaced)
+        if node.role in (None, VOTER) or not is_away:
+            continue
+        name = view.names().get(node.address, node.address)
+        if application is None:
+            return f"Bring {name} back, which does not answer, and make it a voter unless its program does that"
+        if not node.is_online:
+            return f"Start {name}, which does not answer, so that {application.title} can make it a voter"
+        assert node.application_state is not None
+        step = f"{application.title} gives {name} no vote while it {node.application_state.absence}"
+        if node.application_state.phase is Phase.EVACUATED:
+            step += f". When its maintenance is over, {application.how_to_run(application.restore_command(name))}"
+        return step
+    return ""
+
+
+def _effect_of_removal(view: View) -> str:
+    return f" {view.application.removal_effect}".rstrip() if view.application else ""
 
 
 def briefly_about(absent: Absent, view: View) -> str:

@@ -202,7 +202,8 @@ def _check_certificates(found: MemberFindings, application: Application) -> None
             found.unchecked.append(f"{what}: it cannot be read")
             continue
         remove = application.how_to_remove(member.name, member.address, is_lost=True)
-        cure = f"The others refuse its new connections. To renew it, the member must join again. First {remove}"
+        rejoin = f"To renew it, the member must join again. {application.removal_effect}".rstrip()
+        cure = f"The others refuse its new connections. {rejoin} First {remove}"
         found.note_expiry(what, found.days[member.name], cure, member.address)
 
 

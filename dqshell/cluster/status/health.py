@@ -15,7 +15,7 @@ from ...driver.routing.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
 from ...system.shell_command import shell_command
 from ...wording import counted
-from .absences import about_absence, how_to_stop
+from .absences import about_absence, about_lone_voter, how_a_vote_returns, how_to_stop
 from .agreement import about, about_several_clusters, contradictions, outdated
 from .findings import Findings
 from .health_findings import HealthFindings
@@ -58,7 +58,7 @@ class Health:
         self.named_leader = _named_by_a_majority(view)
         self.standing = _standing(view, proof)
         self._numbers = _numbers(view, self.standing)
-        self._may_have_quorum = self.standing.works or _quorum_is_unknown(view)
+        self._may_have_quorum = self.standing.works or _quorum_is_unknown(view) or _needs_lone_voter(view)
         self._is_known = view.authority is not None
         self._names = names or {}
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
@@ -204,6 +204,11 @@ def _quorum_is_unknown(view: View) -> bool:
     return may_elect or view.unreached_leader is not None or _lacks_tunnels(view) or _cannot_ask_enough(view)
 
 
+def _needs_lone_voter(view: View) -> bool:
+    """Whether the leader has its majority only with a voter that does not count."""
+    return not view.majority_answers and any(node.would_lead_alone for node in view.voters)
+
+
 def _cannot_ask_enough(view: View) -> bool:
     """Whether a majority of the voters may be running, if those count that answer, but cannot be asked."""
     online = sum(node.is_online for node in view.voters)
@@ -217,6 +222,8 @@ def _lacks_tunnels(view: View) -> bool:
 
 def _numbers(view: View, standing: Standing) -> str:
     """The votes, and what they mean. It says "NO QUORUM" only if that is certain."""
+    if _needs_lone_voter(view):
+        return f"{standing.counts}: works only with a vote that cannot be trusted"
     if view.has_busy_leader:
         return f"{standing.counts}: the leader is busy or frozen"
     if _cannot_ask_enough(view):
@@ -289,12 +296,21 @@ def _why_nobody_leads(view: View, seconds: float) -> str:
 def _how_to_get_a_third(view: View) -> str:
     candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is not None:  # an application assigns the roles itself
-        return "add a third, or remove one"
+        return how_a_vote_returns(view) or _how_to_wait_for_a_third(candidates, view) or "add a third, or remove one"
     best = min(candidates, key=lambda one: (one.role != STANDBY, one.weight or 0))  # a stand-by has the data already
     return f"To get a third, run this here: {shell_command('dqshell', 'assign', best.address, 'voter')}"
 
 
+def _how_to_wait_for_a_third(candidates: Sequence[Member], view: View) -> str:
+    if not candidates or view.application is None:
+        return ""
+    name = view.names().get(candidates[0].address, candidates[0].address)
+    return f"{view.application.title} chooses the voters. If {name} has just come back, check again in a minute"
+
+
 def _node_problem(node: Node, view: View, max_latency: float | None, is_brief: bool) -> Finding | None:
+    if node.would_lead_alone:
+        return about_lone_voter(node, view)
     if node.is_replaced:
         step = "Remove it, then add the node that runs there"
         state = "is lost to this cluster" if is_brief else "does not answer"
@@ -316,7 +332,7 @@ def _how_to_restart(node: Node, view: View) -> str:
     steps = []
     standing = answering(view)
     if node.role == VOTER and standing.tolerates == 0 and standing.online < standing.voters:
-        steps.append("There is no quorum while it is down, so first bring the other voters back if you can.")
+        steps.append("There is no quorum while it is down, so first bring the other voters back. Only then:")
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
@@ -338,7 +354,7 @@ def _how_to_restart(node: Node, view: View) -> str:
 
 def _warnings(view: View, listed: Mapping[int, str], is_brief: bool) -> Iterator[Finding]:
     members = view.members()
-    yield from _about_the_number_of_voters(members)
+    yield from _about_the_number_of_voters(members, view)
     default_domain = view.application.default_failure_domain if view.application else 0
     if not is_brief or any(voter.domain != default_domain for voter in view.voters):
         yield from _about_failure_domains(view.voters)
@@ -356,7 +372,7 @@ def _warnings(view: View, listed: Mapping[int, str], is_brief: bool) -> Iterator
             yield about(node, f"has a role that is {node.role_name}, and is not counted as a voter")
 
 
-def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Finding]:
+def _about_the_number_of_voters(members: Sequence[Member], view: View) -> Iterator[Finding]:
     voters = [member for member in members if member.role == VOTER]
     if len(voters) > 2 and len(voters) % 2 == 0:
         yield Finding(f"{len(voters)} voters tolerate no more failures than {len(voters) - 1}")
@@ -364,6 +380,8 @@ def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Finding]:
         others = [member.address for member in members if member.role != VOTER and member.online]
         # Two voters are no better than one.
         advice = f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node"
+        if len(others) < 2 < len(members):
+            advice = how_a_vote_returns(view) or advice
         yield Finding(f"if {voters[0].address} fails, nobody can write: it is the only voter", advice)
 
 

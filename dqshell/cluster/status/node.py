@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 
 BLANK = "another node runs at its address, without data"
+ALONE = "it lists itself as the only voter, as a first node does that has lost its data"
 
 
 @dataclass(eq=False)
@@ -129,6 +130,11 @@ class Node:
         """Whether it is the only voter by its own list of members, but is not the cluster's leader."""
         voters = [member.address for member in self.members if member.role == VOTER]
         return self.is_online and not self.is_leader and voters == [self.listed_as or self.address]
+
+    @property
+    def would_lead_alone(self) -> bool:
+        """Whether it counts as replaced only because it `stands_alone` beside a confirmed leader."""
+        return self.error is not None and self.error.reason == ALONE
 
     @property
     def said(self) -> str:
@@ -406,6 +412,8 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
         return f"another node runs at its address, with the id {other:x}"
     if (leader is not None or node.is_stranger) and leads_its_own(node, nodes):
         return "it leads a cluster of its own"
+    if node.stands_alone and member.role != SPARE and leader is not None and leads_its_own(leader, nodes):
+        return ALONE  # it follows for now, but needs no vote to lead as soon as the leader fails
     if node.is_stranger and node.named_leader:  # without a leader, its list may only be old
         return f"it {about_stranger(node.members, has_leader=True)}"
     return ""

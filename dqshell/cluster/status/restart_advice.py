@@ -1,8 +1,8 @@
 """Decide whether a finding may advise the restart of a running node.
 
 While the cluster tolerates no failure, the restart of a voter stops it. It then stays down if the real fault is on
-another voter, such as a full disk, because applications need a working quorum to start. So in that state, a restart is
-advised at once only for a fault that was seen on that very node.
+another voter, such as a full disk, because applications need a working quorum to start. So members that are away must
+come back first. If none is, a restart is advised at once only for a fault that was seen on that very node.
 """
 
 from __future__ import annotations
@@ -23,11 +23,18 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     if not _stops_the_cluster(view, node):
         return advice
     members = view.members()
+    could_vote = [one for one in members if one.role == VOTER or len(view.voters) < 3 <= len(members)]
+    others = [one for one in could_vote if node is None or one.id != node.id]
+    away = [one.address for one in others if one.drained or not one.online]
+    if is_fault_seen and away:
+        return (
+            f"The quorum needs this node, so keep it running. First bring {listed(away)} back into service, or remove "
+            "what is lost for good. Then check again."
+        )
     if is_fault_seen or len(members) == 1:
         return f"The cluster tolerates no failure, so it is down during the restart. {advice}"
     health = health_elsewhere(view.application.name if view.application else "")
     first = f"First run `{health}` on the other machines, and mend what it finds there"
-    away = [one.address for one in members if one.role == VOTER and (one.drained or not one.online)]
     if away:
         return (
             f"The cluster tolerates no further failure, so take no running voter down. {first}. If it finds nothing, "
