@@ -1,6 +1,8 @@
 // A node as go-dqlite's programs have it: with its own package app, and TLS.
 //
 //	node DIRECTORY ADDRESS CERT KEY [JOIN]
+//
+// NODE_VOTERS in the environment sets the number of voters.
 package main
 
 import (
@@ -10,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 
 	"github.com/canonical/go-dqlite/app"
@@ -27,6 +30,9 @@ func main() {
 	options := []app.Option{app.WithAddress(os.Args[2]), app.WithTLS(listen, dial)}
 	if len(os.Args) > 5 {
 		options = append(options, app.WithCluster(os.Args[5:]))
+	}
+	if voters, err := strconv.Atoi(os.Getenv("NODE_VOTERS")); err == nil {
+		options = append(options, app.WithVoters(voters))
 	}
 	node, err := app.New(os.Args[1], options...)
 	check(err)

@@ -1,4 +1,4 @@
-"""Failovers and rolling restarts on a cluster as people run it, with the default options of dqshell."""
+"""Failovers, rolling restarts and reboots on a cluster as people run it, with the default options of dqshell."""
 
 from __future__ import annotations
 
@@ -19,19 +19,23 @@ from typing import TYPE_CHECKING
 
 from tests.cli.program import command
 from tests.partitions.switch import obstacle
-from tests.soak.production import failover, rolling_restart
-from tests.soak.production.cluster import FAULTS, Cluster, production_cluster
+from tests.soak.production import failover, reboots, rolling_restart
+from tests.soak.production.cluster import FAULTS, FIVE_HOSTS, HOSTS, Cluster, production_cluster
 from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, VERDICTS, Finding, User
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     Scene = Callable[[User], tuple[str, list[Finding]]]
 
 
-def play(scenes: Sequence[Scene], program: Sequence[str], launcher: Sequence[str]) -> Iterator[Finding]:
+def play(
+    scenes: Sequence[Scene], program: Sequence[str], launcher: Sequence[str], hosts: Mapping[str, str] = HOSTS
+) -> Iterator[Finding]:
     """Play the scenes on one cluster. Prints a line for each, and the output of each run that was not right."""
-    with production_cluster(launcher) as cluster:
+    if not scenes:
+        return
+    with production_cluster(launcher, hosts) as cluster:
         for number, scene in enumerate(scenes, 1):
             cluster.mend()
             with TemporaryDirectory(dir=cluster.home) as home:
@@ -66,6 +70,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev soak --production", description=__doc__)
     parser.add_argument("--failovers", type=int, default=30, metavar="N", help="kill, SIGTERM and freeze in turn (30)")
     parser.add_argument("--restarts", type=int, default=10, metavar="N", help="the last has a slow link (10)")
+    parser.add_argument("--reboots", type=int, default=3, metavar="N", help="of each of five voters, after a drain (3)")
     parser.add_argument("--seed", type=int, default=randrange(10**6), help="fixes when each command begins")
     parser.add_argument("--program", metavar="PATH", help="another dqshell than that of this checkout")
     options = parser.parse_args()
@@ -81,8 +86,10 @@ def main() -> int:
     print(f"seed {options.seed}: {shlex.join(program)}", flush=True)
     findings: list[Finding] = []
     begun = time.monotonic()
+    launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     try:
-        findings.extend(play(scenes, program, shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))))
+        findings.extend(play(scenes, program, launcher))
+        findings.extend(play([reboots.play] * options.reboots, program, launcher, FIVE_HOSTS))
     finally:  # also after Ctrl-C, or the loss of the cluster
         print(table(findings))
     failures = sum(finding.is_failure for finding in findings)

@@ -21,13 +21,14 @@ from tests.peers.conftest import GoNode, build_go_node
 from tests.twin.application import in_background
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
     from subprocess import Popen
     from threading import Event
 
 DATABASE = "app"
 STOCK_ROWS = 50_000  # of 1 KB each
 HOSTS = {f"{NETWORK}.{number}:{PORT}": f"{NETWORK}.{number}" for number in (1, 2, 3)}  # by the address of their node
+FIVE_HOSTS = {f"{NETWORK}.{number}:{PORT}": f"{NETWORK}.{number}" for number in (1, 2, 3, 4, 5)}
 FAULTS = {"kill": signal.SIGKILL, "SIGTERM": signal.SIGTERM, "freeze": signal.SIGSTOP}
 PATIENCE_SECONDS = 120.0
 
@@ -35,19 +36,20 @@ _SLOW_BYTES_A_SECOND = 1_500_000
 
 
 @contextmanager
-def production_cluster(launcher: Sequence[str]) -> Iterator[Cluster]:
-    """Three nodes with their database and three writers. The block runs on a fourth machine of their own network."""
+def production_cluster(launcher: Sequence[str], hosts: Mapping[str, str] = HOSTS) -> Iterator[Cluster]:
+    """A voter on each host, a database and three writers. The block runs on another machine of their own network."""
     with ExitStack() as stack:
         programs = Path(stack.enter_context(TemporaryDirectory()))  # a file system in memory may not run them
         home = Path(stack.enter_context(TemporaryDirectory(prefix="dqshell-production-", dir=place_in_memory())))
-        pair = make(home, "cluster", "DNS:cluster", *(f"IP:{host}" for host in HOSTS.values()))
-        switch = stack.enter_context(Switch([*HOSTS.values(), CLIENT], slow_rate=_SLOW_BYTES_A_SECOND))
+        pair = make(home, "cluster", "DNS:cluster", *(f"IP:{host}" for host in hosts.values()))
+        switch = stack.enter_context(Switch([*hosts.values(), CLIENT], slow_rate=_SLOW_BYTES_A_SECOND))
         for machine in switch.machines.values():  # larger packets cost far less CPU
             machine.run("ip", "-batch", "-", lines=["link set eth0 gso_max_segs 20"])
         stack.enter_context(switch.machines[CLIENT].entered())
-        cluster = Cluster(home, GoNode(build_go_node(programs), pair, launcher), switch)
+        node = GoNode(build_go_node(programs), pair, ["env", f"NODE_VOTERS={len(hosts)}", *launcher])
+        cluster = Cluster(home, node, switch, hosts)
         stack.callback(cluster.kill_all)
-        for address in HOSTS:
+        for address in hosts:
             cluster.start(address, join=list(cluster.processes)[:1])
         cluster.install()
         for _ in range(3):
@@ -65,19 +67,20 @@ class Cluster:
 
     tls = True
 
-    def __init__(self, home: Path, node: GoNode, switch: Switch) -> None:
+    def __init__(self, home: Path, node: GoNode, switch: Switch, hosts: Mapping[str, str]) -> None:
+        self.hosts = hosts
         self.home = home
         self.switch = switch
         self.cert, self.key = node.pair
         self.processes: dict[str, Popen[bytes]] = {}
-        self.directories = {address: home / f"node{number}" for number, address in enumerate(HOSTS, 1)}
+        self.directories = {address: home / f"node{number}" for number, address in enumerate(self.hosts, 1)}
         self.down: set[str] = set()
         self.confirmed: list[str] = []
         self.waits: list[tuple[float, float]] = []
         self._node = node
 
     def start(self, address: str, join: Sequence[str] = ()) -> None:
-        with self.switch.machines[HOSTS[address]].entered():
+        with self.switch.machines[self.hosts[address]].entered():
             self.processes[address] = self._node.start(self.directories[address], address, join)
         self.down.discard(address)
 
@@ -124,7 +127,7 @@ class Cluster:
         """Wait for a node that says that it leads."""
         end = time.monotonic() + PATIENCE_SECONDS
         while time.monotonic() < end:
-            for address in HOSTS.keys() - self.down:
+            for address in self.hosts.keys() - self.down:
                 with suppress(Failure, OSError), Client(self, address, timeout=2.0) as client:
                     if client.leader() == address:
                         return address

@@ -30,7 +30,7 @@ def play(user: User, is_slow: bool) -> tuple[str, list[Finding]]:
         while not future.done():
             for address in requests.read_text().split()[len(restarted) :]:
                 cluster.stop(address, "SIGTERM")
-                if not _commits(cluster):
+                if not commits(cluster):
                     lies.append(f"no writer committed for {_LONGEST_PAUSE_SECONDS:g} s after {address} went down")
                 if is_slow and not restarted:
                     cluster.write_stock(_MISSED_ROWS)
@@ -57,7 +57,7 @@ def play(user: User, is_slow: bool) -> tuple[str, list[Finding]]:
     return f"{name}: {elections} elections in {run.ended - run.begun:.0f} s", [finding]
 
 
-def _commits(cluster: Cluster) -> bool:
+def commits(cluster: Cluster) -> bool:
     """Whether the writers go on. The wait is also the time for which the node stays down."""
     time.sleep(0.5)  # for the answers that were on their way
     count, end = len(cluster.confirmed), time.monotonic() + _LONGEST_PAUSE_SECONDS

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from tests.cli.program import command, surroundings
-from tests.soak.production.cluster import HOSTS, Cluster
+from tests.soak.production.cluster import Cluster
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -65,7 +65,8 @@ class User:
         del variables["DQSHELL_CREATE"]
         if self.program != command():
             del variables["PYTHONPATH"]  # or it would import this checkout
-        line = [*self.program, "-s", ",".join(HOSTS), "-c", self.cluster.cert, "-k", self.cluster.key, *words]
+        servers = ",".join(self.cluster.hosts)
+        line = [*self.program, "-s", servers, "-c", self.cluster.cert, "-k", self.cluster.key, *words]
         begun = time.monotonic()
         try:
             done = subprocess.run(
