@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from ..commands.framework.unknown_words import INVISIBLE
 from ..config.schema import FLAG
+from ..driver.node.advice import KEEP_THE_LEADER
 from ..driver.node.cut_results import is_discarding
-from ..driver.quirks.releases import RUNS_ALONE
+from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
 from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
@@ -249,6 +250,8 @@ def _for_this_release(error: Interrupted, session: Session) -> Error:
     advice = error.advice
     if not is_discarding():  # or the background says it
         state = ", and answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
+        if session.kind.may(WAITS_FOR_STATEMENTS):
+            advice = f"{KEEP_THE_LEADER}. {advice}"
         advice = (
             f"dqlite cannot cancel a statement, so the node may still run it{state}. Do not repeat it. Wait for its "
             f"end. If it never ends, restart that node. {advice}"

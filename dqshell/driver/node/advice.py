@@ -7,6 +7,9 @@ from collections.abc import Sequence
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
 
+# See releases.WAITS_FOR_STATEMENTS.
+KEEP_THE_LEADER = "Do not move the leadership yet, or that node stops answering"
+
 
 def is_only_voter(members: Sequence[ServerInfo]) -> bool:
     return sum(member.role == VOTER for member in members) == 1
