@@ -241,14 +241,23 @@ def test_dot_commands_that_make_no_sense_are_refused_before_anything_is_asked(li
 
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.3")
-def test_a_stopped_voter_stays_if_the_others_cannot_commit(fresh_cluster: ClusterFactory) -> None:
+@pytest.mark.parametrize("knows_database", [True, False])
+def test_a_stopped_voter_stays_if_the_others_cannot_commit(
+    fresh_cluster: ClusterFactory, knows_database: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0  # it is known
     resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))  # like a full disk
     assert run(cluster, "shop", "INSERT INTO t VALUES (1)").code == 0
     cluster.kill(3)
     words = "-s", cluster.addresses[0], "remove", "--yes", "--wait", "2", "--timeout", "2", cluster.addresses[2]
-    refused = within(*words)
-    assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
+    if knows_database:
+        refused = within(*words)
+        assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
+    else:
+        for variable in "XDG_STATE_HOME", "XDG_CACHE_HOME":
+            monkeypatch.setenv(variable, str(tmp_path / "new"))
+        refused = within(*words)
+        assert (refused.code in (3, 7), refused.stderr) == (True, Facts("quorum check")), refused
     cluster.start(3)
     assert run(cluster, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0

@@ -152,6 +152,7 @@ def test_a_sound_cluster_passes_both_proofs(
     assert first_fields == {"node": node, "proven": True, "voters": 3, "online": 3, "quorum": 2, "tolerates": 1}
     drained = within(*servers, "health", "--prove", "--yes")
     assert (drained.code, drained.stdout) == (0, Facts(f"not checked: whether {node} can commit")), drained
+    assert within(*servers, "--yes", "known", "CREATE TABLE IF NOT EXISTS t (a)", DQSHELL_CREATE="").code == 0
     cluster.kill(cluster.addresses.index(node) + 1)
     [result] = json.loads(within(*servers, "remove", "--yes", node, "-f", "json").stdout)
-    assert result["steps"] == [f"remove {node} from the cluster"], "a stopped voter needs no check"
+    assert result["steps"] == [f"remove {node} from the cluster"], "a test write is enough"

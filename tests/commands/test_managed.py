@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import applications
+from dqshell.cluster.planning.plan import remove
+from dqshell.cluster.status.quorum import Member
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.operator import Operator
 from dqshell.driver import SPARE, VOTER, Network, Session
 from dqshell.errors import Refused
+from tests.facts import Facts
 from tests.memory import console, said
 
 if TYPE_CHECKING:
@@ -19,6 +22,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 _ADDRESSES = [f"n{number}.invalid:8443" for number in range(1, 6)]
+_MEMBER = Member(2, _ADDRESSES[1], VOTER)
 
 
 @pytest.fixture
@@ -38,12 +42,12 @@ def lxd(cluster: Sandbox) -> Iterator[Target]:
 
 def test_the_command_of_the_application_is_named(lxd: Target) -> None:
     with pytest.raises(Refused) as caught:
-        Operator(console(), lxd).check("remove", _ADDRESSES[1])
+        Operator(console(), lxd).check_removal(_MEMBER)
     assert "lxc cluster remove 'm 2'" in str(caught.value.advice)
     with pytest.raises(Refused, match="LXD"):
-        Operator(console(), lxd).check("assign", _ADDRESSES[1])
+        Operator(console(), lxd).check_new_role(_MEMBER, SPARE)
     with pytest.raises(Refused, match="LXD"):
-        Operator(console(), lxd).check("add", _ADDRESSES[1])
+        Operator(console(), lxd).check_addition()
 
 
 def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Target) -> None:
@@ -62,7 +66,46 @@ def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Tar
 
 def test_other_clusters_are_not_concerned(cluster: Sandbox) -> None:
     operator = Operator(console(), Target(cluster.addresses, Network()))
-    for change in "remove", "assign", "add":
-        operator.check(change, _ADDRESSES[1])
+    operator.check_removal(_MEMBER)
+    operator.check_new_role(_MEMBER, SPARE)
+    operator.check_addition()
     operator.warn_if_taken_back([(_ADDRESSES[4], VOTER)])
     assert said(operator.console.environment.stderr) == ""
+
+
+def operator_of(name: str, cluster: Sandbox) -> Operator:
+    network = Network()
+    network.application = applications.by_name(name) if name else None
+    return Operator(console(), Target(cluster.addresses, network))
+
+
+@pytest.mark.parametrize(
+    ("name", "to_add", "to_remove"),
+    [
+        ("juju", "juju add-unit", "juju remove-machine -m controller 7"),
+        ("microk8s", "microk8s add-node", "microk8s remove-node 127.0.0.1"),
+        ("k8s", "k8s get-join-token", "k8s remove-node"),
+    ],
+)
+def test_juju_and_kubernetes_get_a_warning_with_their_command(cluster, name, to_add, to_remove):
+    with Session(cluster.addresses, "controller") as session:
+        session.run("CREATE TABLE controller_node (controller_id, dqlite_node_id, dqlite_bind_address)")
+        session.run("INSERT INTO controller_node VALUES ('7', ?, '127.0.0.1')", (str(cluster.nodes[1].id),))
+        operator = operator_of(name, cluster)
+        node = next(one for one in operator.members()[1] if one.id == cluster.nodes[1].id)
+        operator.check_addition()
+        operator.check_new_role(node, VOTER)
+        operator.check_new_role(node, SPARE)
+        operator.check_removal(node)
+        session.run("DROP TABLE controller_node")
+    warnings = said(operator.console.environment.stderr).split("warning: ")[1:]
+    assert warnings == [Facts(to_add), Facts(to_add), Facts(to_remove), Facts(to_remove)]
+
+
+@pytest.mark.parametrize(
+    ("name", "count", "keeps_one"), [("microk8s", 3, True), ("microk8s", 4, False), ("", 3, False)]
+)
+def test_a_removal_promises_no_second_voter_that_the_application_demotes(cluster, name, count, keeps_one):
+    members = [Member(id, address, VOTER) for id, address in enumerate(_ADDRESSES[:count], 1)]
+    summary = " ".join(operator_of(name, cluster).summary(remove(members, members[-1])))
+    assert ("only one voter" in summary, f"{count - 1} voters" in summary) == (keeps_one, not keeps_one)

@@ -137,7 +137,7 @@ def test_the_leadership_returns_if_a_follower_cannot_hear_the_next_leader(new_si
 
 @pytest.mark.slow
 @pytest.mark.parametrize("voters", [4, 5])
-def test_a_drain_stops_after_one_lost_election(new_site: Callable[..., Site], voters: int) -> None:
+def test_a_drain_stops_after_two_lost_elections(new_site: Callable[..., Site], voters: int) -> None:
     """Only the leader reaches the others, so none of them can be elected. Each attempt stops all writes."""
     site = new_site(voters)
     leader, *followers = site.by_role()
@@ -146,7 +146,7 @@ def test_a_drain_stops_after_one_lost_election(new_site: Callable[..., Site], vo
     done = run(site, "drain", "--yes", leader.address)
     # Old servers may need longer than --wait to elect the leader again.
     assert (done.code in (3, 7, 124), done.stderr) == (True, Facts("Check the network")), done
-    assert "trying" not in done.stderr, done
+    assert done.stderr.count("trying") <= 1, done
     assert done.stderr.count("could not take") <= 1
     if done.code == 7:
         assert site.by_role()[0] is leader

@@ -36,6 +36,7 @@ _log = Logger(__name__)
 _POLL_SECONDS = 0.002  # seconds between two questions to the same node
 _NODE_ANSWER_SECONDS = 1.0
 _SETTLED_AFTER_SECONDS = 0.3  # seconds after which an unchanged answer is final
+_MAX_UNWATCHED_SECONDS = 1.0  # before the first look, that may still count as time without a leader
 _LATE_ELECTION_SECONDS = 3.0  # seconds in which the leadership may still move after a failed request
 _LEARN_MEMBERS_SECONDS = 2.0  # seconds for the new leader to learn the members
 _NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
@@ -75,7 +76,8 @@ def hand_over(
 ) -> float | None:
     """Send the request, then wait until the new leader and a majority of the voters say that it leads.
 
-    Returns the milliseconds from the request until it led; None if the request failed, and it leads all the same.
+    Returns the milliseconds from the request until it led. None if that was not seen, or if the request failed, and it
+    leads all the same.
 
     First, the node has up to 2 s to learn the members. Everything after that may take `target.patience` seconds.
 
@@ -116,7 +118,7 @@ def hand_over(
                 report_kept_writes(old, handing, network, listener)
             elif isinstance(refusal, NoAnswer) and release.may(WAITS_FOR_STATEMENTS):
                 report_silence(old, network, listener)
-    _log.info("%s leads after %.0f ms, and a majority of the voters confirms it", new, gap)
+    _log.info("%s leads, and a majority of the voters confirms it after %.0f ms", new, deadline.elapsed * 1000)
     return gap if refusal is None else None
 
 
@@ -155,8 +157,8 @@ def _wait_until_informed(address: str, members: list[ServerInfo], target: Target
 
 def _wait_until_it_leads(
     plan: TransferPlan, target: Target, deadline: Deadline, refusal: OutcomeUnknown | None
-) -> float:
-    """Wait until a majority names the new leader. Returns the milliseconds until it led.
+) -> float | None:
+    """Wait until a majority names the new leader. Returns the milliseconds until it led, if that was seen.
 
     The `deadline` was set at the request. `refusal`: the old leader's error, if any. Even then, the leadership may
     move.
@@ -168,6 +170,7 @@ def _wait_until_it_leads(
         end = Deadline(min(target.patience, _LATE_ELECTION_SECONDS))
     leader = ""
     since = 0.0  # the seconds after which `leader` was first seen to lead
+    was_leaderless = False
     observer = Observer(target, Listener())
     while True:
         view = observer.glance(_NODE_ANSWER_SECONDS, once_led())
@@ -175,11 +178,13 @@ def _wait_until_it_leads(
         if now != leader:
             leader = now
             since = deadline.elapsed
-        gap = since * 1000
+        was_leaderless |= view.leader is None
+        # An old leader that runs a query answers long after the new one has taken over.
+        gap = since * 1000 if was_leaderless or since < _MAX_UNWATCHED_SECONDS else None
         if view.leader_is_confirmed and leader == wanted:
             return gap
         if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED_AFTER_SECONDS and not is_denied:
-            raise _went_elsewhere(plan, leader, gap)
+            raise _went_elsewhere(plan, leader, gap or 0.0)
         # If the old leader has died over the request, an ordinary election follows.
         is_electing = view.leader is None and view.majority_answers and not is_denied
         if is_electing and end.has_passed:

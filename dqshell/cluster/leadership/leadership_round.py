@@ -205,7 +205,7 @@ class LeadershipRound:
                 self._listener,
                 anywhere=False,
                 policy=self._policy,
-                one_election=True,
+                few_elections=True,
             )
         except (Abandoned, Interrupted, NoLeader, Lapsed):
             raise

@@ -18,8 +18,8 @@ The check must not cost a voter. A leader that stays in service keeps the leader
 
 A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
 others who made the old majority make the new one. And they have to commit the change without that node. Nor does a
-stopped node need one to give up its vote: any write shows that the others commit. But one that we cannot reach may
-still be voting.
+stopped node need one to give up its vote, if a database is known: a test write shows that the others commit. But one
+that we cannot reach may still be voting.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from collections.abc import Mapping, Sequence
 from itertools import combinations
 
 from ...driver import VOTER, Listener
-from ...errors import Refused
+from ...errors import NoLeader, Refused
 from ...system.log import Logger
 from ...wording import joined, listed
 from ..planning.approval import Lapsed
@@ -90,8 +90,8 @@ class QuorumCheckStep(TransferStep):
         return [one.address for one in self._in_turn]
 
 
-def is_needed(plan: Plan, node: Member) -> bool:
-    """Whether a plan that gives up `node` relies on voters that nothing has checked."""
+def is_needed(plan: Plan, node: Member, *, has_database: bool = True) -> bool:
+    """Whether a plan that gives up `node` relies on unchecked voters. `has_database`: a test write is possible."""
     if node.role != VOTER:
         return False
     at = _loses_vote(plan, node)
@@ -99,7 +99,8 @@ def is_needed(plan: Plan, node: Member) -> bool:
     voters = [one for one in plan.states[at] if one.role == VOTER]
     # A drained voter may help to commit the change, and go down afterwards.
     counts_on_drained = any(one.drained for one in voters if one.id != node.id)
-    return keeps_vote or (len(voters) % 2 == 1 and not node.is_stopped) or counts_on_drained
+    write_suffices = node.is_stopped and has_database
+    return keeps_vote or (len(voters) % 2 == 1 and not write_suffices) or counts_on_drained
 
 
 def with_check(
@@ -191,6 +192,13 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
         if not step.findings.leaders:
             raise
         raise error.amended(detail="the quorum check had begun, so another node may lead now") from None
+    except NoLeader as error:
+        if step.node.answers or not step.findings.leaders:
+            raise
+        raise error.amended(
+            detail=f"the quorum check has failed, so {step.node.address} keeps its vote",
+            advice=f"Start {step.node.address} if it is down, and check the other disks. {error.advice}".rstrip(),
+        ) from None
 
 
 def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...driver import Listener, Network
+from ...driver.quirks.releases import WAITS_FOR_STATEMENTS
 from ...errors import (
     AdministrationFailed,
     Error,
@@ -26,14 +27,16 @@ from ...system.log import Logger
 from ...wording import listed
 from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
+from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.second_look import look_again
 from ..status.findings import IF_CUT_OFF
 from ..status.node import Node, View
+from ..status.quorum import Standing
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
 from .old_leader import Withheld
-from .transfer_guards import is_stuck, must_not_lead_again
+from .transfer_guards import is_stuck, must_not_lead_again, release_of
 
 _log = Logger(__name__)
 
@@ -109,6 +112,8 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
         if view.application is not None:
             advice = f"{view.application.title} chooses the voters. Name one of them, or no node."
         raise Refused(f"{node.address} is {role}: only a voter can lead", advice=advice)
+    if node.is_replaced:
+        raise Refused(f"{node.address} cannot lead: {node.said}", advice="Name no node, to choose the best voter.")
     if not node.is_online:
         silence = view.absent([node]).about_those_not_down()
         raise Refused(
@@ -152,6 +157,17 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
     return " ".join(sentences)
 
 
+def risk_to_quorum(change: Plan, network: Network) -> str:
+    """A sentence if a leader hands over that may fall silent then, although its vote is needed; otherwise ""."""
+    for step, members in zip(change.steps, change.states, strict=False):
+        if isinstance(step, TransferStep) and step.next_leaders and Standing(members).tolerates <= 0:
+            leader = next(member.address for member in members if member.leads)
+            release = release_of(leader, network)
+            if release is not None and release.may(WAITS_FOR_STATEMENTS):
+                return f"No voter may fail, so if {leader} is running a long query, the cluster stops until that ends."
+    return ""
+
+
 def move(
     plan: TransferPlan,
     target: Target,
@@ -159,33 +175,40 @@ def move(
     *,
     anywhere: bool,
     policy: Policy | None = None,
-    one_election: bool = False,
+    few_elections: bool = False,
 ) -> tuple[str, float | None]:
     """Carry out a plan, and try again if it fails.
 
-    anywhere      no node was requested, so any new leader is fine, and the next voter is tried. Otherwise, the
-                  leadership is moved on if another node takes it
-    one_election  do not try again after a lost election that the network may have caused
+    anywhere       no node was requested, so any new leader is fine, and the next voter is tried. Otherwise, the
+                   leadership is moved on if another node takes it
+    few_elections  try only once more after a lost election that the network may have caused
 
-    Returns the address of the new leader, and for how many milliseconds there was none; None if this request was not
-    the only cause. Raises as `hand_over` does, and Refused if the requested node serves nobody.
+    Returns the address of the new leader, and for how many milliseconds there was none; None if that was not seen.
+    Raises as `hand_over` does, and Refused if the requested node serves nobody.
     """
     target = target.reached_through(node.address for node in plan.view.nodes)
-    return _Move(plan, target, listener, policy or Policy(), anywhere, one_election).run()
+    return _Move(plan, target, listener, policy or Policy(), anywhere, few_elections).run()
 
 
 class _Move:
     """The attempts of one `move`."""
 
     def __init__(
-        self, plan: TransferPlan, target: Target, listener: Listener, policy: Policy, anywhere: bool, one_election: bool
+        self,
+        plan: TransferPlan,
+        target: Target,
+        listener: Listener,
+        policy: Policy,
+        anywhere: bool,
+        few_elections: bool,
     ) -> None:
         self._plan = plan
         self._target = target
         self._listener = listener
         self._policy = policy
         self._anywhere = anywhere
-        self._one_election = one_election
+        self._few_elections = few_elections
+        self._times_taken_back = 0  # by the leader that had just handed over
         self._unfit: set[int] = set()  # the ids of nodes that could not take over
         self._gaps: list[float | None] = []  # milliseconds without a leader in each attempt; None if unknown
 
@@ -238,7 +261,8 @@ class _Move:
         except Withheld:
             raise
         except LeaderElsewhere as error:
-            self._gaps.append(error.gap)
+            self._gaps.append(error.gap or None)
+            self._times_taken_back += error.leader == plan.leader.address
             return error
         except _NODE_UNFIT as error:
             self._gaps.append(None)
@@ -253,8 +277,9 @@ class _Move:
         if isinstance(problem, LeaderElsewhere):
             # If only the old leader can win, the others may be out of each other's reach, and each attempt would stop
             # all writes for seconds. Not so with up to three voters: the old leader's vote is enough there.
-            is_taken_back = problem.leader == plan.leader.address
-            return self._one_election and is_taken_back and plan.view.quorum > 2
+            # But it happens once in a sound cluster, too. Followers do not talk to each other, so they send their
+            # votes over connections from before the candidate's last restart, and only then notice that these are dead.
+            return self._few_elections and self._times_taken_back > 1 and plan.view.quorum > 2
         if isinstance(problem, _NODE_UNFIT):
             return not self._anywhere
         return plan.is_guarded

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from ...driver import Connection, Listener
+from ...driver import SPARE, Connection, Listener
 from ...driver.node.restart_marker import set_weight
-from ...errors import Cancelled, DatabaseError, Error, Outcome, Refused
+from ...errors import Cancelled, DatabaseError, Error, NoLeader, Outcome, Refused
 from ...system.log import Logger
 from ...wording import listed
 from ..planning import drain_records
@@ -18,6 +18,7 @@ from ..status.countdown import Countdown
 from ..status.drain_marker import DrainMarker, read_marker, this_user
 from ..status.kept_connections import borrow
 from ..status.node import View
+from ..status.observer import Observer
 from ..status.quorum import DRAINED_WEIGHT, Member
 from ..status.survey import survey
 from ..status.target import Target
@@ -54,7 +55,10 @@ class Administrator:
         Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
         """
         is_first = not self.view.nodes
-        self.view = survey(self.target, self.listener, patient, self.policy.awaited)
+        if is_first:
+            self.view = self._first_survey(patient)
+        else:
+            self.view = survey(self.target, self.listener, patient, self.policy.awaited)
         for node in self.view.nodes:
             if node.has_unknown_role:
                 raise Refused(
@@ -66,6 +70,25 @@ class Administrator:
             for warning in drain_records.warnings():
                 self.listener.notice(warning)
         return self.view
+
+    def _first_survey(self, patient: bool) -> View:
+        """Right after a recovery, members with their old list look like another cluster. Wait until the lists agree."""
+        observer = Observer(self.target, self.listener, self.policy.awaited)
+        try:
+            view = survey(self.target, self.listener, patient, self.policy.awaited)
+            if not _with_old_lists(view):
+                return view
+        except NoLeader:
+            if observer.countdown.has_passed:
+                raise
+            view = observer.look()
+            if not (_with_old_lists(view) or view.leader_is_confirmed):
+                raise
+        while late := _with_old_lists(view):
+            if not observer.countdown.keep_waiting(f"waiting for {listed(late)} to get the leader's list of members"):
+                break
+            view = observer.look()
+        return survey(self.target, self.listener, patient, self.policy.awaited)
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
         """The same, and its members with all that is known about them."""
@@ -158,6 +181,21 @@ class Administrator:
             if not self.done:
                 raise
             raise with_progress(error, self.done) from None
+
+
+def _with_old_lists(view: View) -> list[str]:
+    """The members that do not seem to belong to their leader, although they know its id and their own."""
+    found = []
+    for leader in (node for node in view.nodes if node.claims_to_lead):
+        ids = {member.address: member.id for member in leader.members if member.role != SPARE}  # spares get no list
+        for node in view.nodes:
+            is_misjudged = node.members != leader.members and (
+                node.is_stranger or node.is_replaced or leader.is_stranger
+            )
+            knows_both = {leader.named_id, ids.get(node.address)} <= {member.id for member in node.members}
+            if is_misjudged and knows_both and node.named_leader in ("", leader.address):
+                found.append(node.address)
+    return found
 
 
 def still_present(members: Sequence[Member], id: int | None, address: str) -> Member:

@@ -15,14 +15,17 @@ from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import Withheld
 from ..leadership.quorum_check import QuorumCheckStep, check_without
+from ..leadership.transfer_guards import database_to_lock
 from ..planning.approval import TRY_AGAIN, Approval, Lapsed
 from ..planning.choice import best_leader
 from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.second_look import look_again, under_approval
-from ..status.findings import CHECK_THE_NETWORK
+from ..readiness.write_probe import check_writes_without
+from ..status.findings import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.node import View
 from ..status.observer import Observer
+from ..status.quorum import Member
 from ..status.target import Target
 from .member_change import MemberChange
 
@@ -130,6 +133,7 @@ class _StepRunner:
         except Withheld as error:
             if self._policy.needs_proof:
                 raise error.amended(advice=f"{error.advice} --no-proof goes on without the check.") from None
+            self._check_writes_without(step.node)
             self._listener.caveat(f"{step.failure}. {error.advice}")
         except Refused as error:
             if not self._force:
@@ -138,6 +142,13 @@ class _StepRunner:
             self._listener.detail(error.advice)
         self.is_proven = False
         return f"{self._move_leadership(step)} leads"
+
+    def _check_writes_without(self, node: Member) -> None:
+        """The long write for which a check was withheld may be a commit that waits for this voter. Raises Refused."""
+        if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
+            return
+        if database := database_to_lock(self._look(), self._target.network, self._policy):
+            check_writes_without(node.address, database, self._target, self._listener)
 
     def _free_from_leadership(self, step: AssignStep) -> None:
         """Move the leadership away from a node that is about to lose its vote.
@@ -167,7 +178,7 @@ class _StepRunner:
             planned.may_stay = [view.leader.address]
         try:
             leader, _ = transfer.move(
-                planned, self._target, self._listener, anywhere=True, policy=self._policy, one_election=True
+                planned, self._target, self._listener, anywhere=True, policy=self._policy, few_elections=True
             )
         except Withheld as error:  # the step is optional
             self._listener.warning(f"the leadership was not moved: {error.message}")
@@ -176,9 +187,8 @@ class _StepRunner:
             if error.leader != view.leader.address:
                 raise
             raise Refused(
-                f"not done: {planned.next_leader.address} did not get enough votes, so there was no leader for "
-                f"{error.gap / 1000:.0f} s; {error.leader} leads again",
-                advice=f"{CHECK_THE_NETWORK} If they do, try again when there are fewer writes.",
+                f"not done: {planned.next_leader.address} did not get enough votes, so {error.leader} leads again",
+                advice=f"{IF_NOT_ELECTED} If they do, choose a time with fewer writes.",
             ) from None
         if not self._force:
             self._check_that_it_is_heard(leader, view)

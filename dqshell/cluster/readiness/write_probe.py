@@ -62,17 +62,22 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
     A change of the members would then hang, too, and starting the voter would no longer help.
     """
     not_proven = f"it is not proven that the others can commit without {stopped}"
+    way_out = f"{stopped} if it is down, and check the disks of the others. --force does it anyway."
     try:
         with target.session(database, listener, create=False) as session:
+            session.limits.busy = max(session.limits.busy, target.patience)
             _write_nothing(session, target)
-    except Busy:  # most likely just a long transaction
-        listener.caveat(f"{database!r} stays locked, so {not_proven}")
+    except Busy:  # a commit that hangs looks just like a long transaction
+        raise Refused(
+            f"not done: {not_proven}: {database!r} stays locked, so the test write has failed",
+            advice=f"If a long transaction holds the lock, --wait allows more time. Otherwise, start {way_out}",
+        ) from None
     except (Interrupted, Abandoned, NoLeader):
         raise
     except DatabaseError as error:
         raise Refused(
             f"not done: {not_proven}: the test write has failed: {error.reason}",
-            advice=f"Start {stopped} if you can, and check the disks of the others. --force does it anyway.",
+            advice=f"Start {way_out}",
         ) from None
 
 
@@ -101,9 +106,10 @@ def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, 
 def _how_to_end_it(leader: str, kind: Releases, may_restart: bool) -> str:
     """The sentences that follow the problem, with its full stop, and without their last one."""
     if kind.may(KEEPS_TRANSACTIONS):
+        when = "" if may_restart else " once the cluster tolerates a failure"
         return (
-            f". It may hide rows that are committed. End it, or restart {leader}. Do not transfer the leadership: on "
-            "dqlite 1.18.2, that may crash the node"
+            f". It may hide rows that are committed. End it, or restart {leader}{when}. Do not transfer the "
+            "leadership: on dqlite 1.18.2, that may crash the node"
         )
     transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
     advice = f". End it, or transfer the leadership: that rolls it back. For that, run `{transfer}`"

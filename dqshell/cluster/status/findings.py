@@ -13,6 +13,7 @@ from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
 UNLESS_RESTARTED = "But a node that has just been restarted may still be catching up: then try again in a minute."
 IF_CUT_OFF = f"{CHECK_THE_NETWORK} {UNLESS_RESTARTED}"
+IF_NOT_ELECTED = f"The first votes for a node that has restarted can get lost, so try again. {CHECK_THE_NETWORK}"
 
 
 def likely_causes(voter: str) -> str:
@@ -76,7 +77,7 @@ class Findings:
         """What to do about a node that has `failed`."""
         error = self.failed[address]
         if isinstance(error, (LeaderElsewhere, TimedOut)):
-            return CHECK_THE_NETWORK
+            return IF_NOT_ELECTED
         if isinstance(error, AdministrationFailed) or not error.advice:
             return likely_causes(address)
         return error.advice

@@ -71,7 +71,7 @@ def _assign(operator: Operator, members: Sequence[Member], node: Member, new: in
     plan = plans.assign(members, node, new)
     if not plan.steps:
         return operator.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
-    operator.check("assign", node.address)
+    operator.check_new_role(node, new)
     plan = operator.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
     if not operator.carry_out(plan, question, node, no_proof):
@@ -94,7 +94,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     number = None if id is None else identity(id)
     check_address(address)
     operator = call.operator()
-    operator.check("add", address)
+    operator.check_addition()
     view, members = operator.members()
     newcomer = _look_at(address, operator)
     if number is None:
@@ -191,7 +191,7 @@ def remove(call: Call, node: str, *, no_proof: bool) -> Result:
     if found.role is None:
         return operator.planned(plans.Plan(members, []), f"{found.address} is not a member", node=found.address)
     leaving = member(view, members, node)
-    operator.check("remove", leaving.address)
+    operator.check_removal(leaving)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
     plan = operator.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
     if not operator.carry_out(plan, question, leaving, no_proof):

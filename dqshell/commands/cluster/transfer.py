@@ -59,17 +59,22 @@ def transfer(
         return result(f"{chosen} leads already", steps=[], after=before)
     operator.warn_if_taken_back([(chosen, VOTER)])
     text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
+    step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
+    risk = moving.risk_to_quorum(Plan(before, [step]), target.network)
     if operator.dry_run:
+        if risk:
+            text += f". {risk}"
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
     if console.can_confirm:
         report_choice_of_database(plan.view, target.network, operator.policy, console)
     # Without a voter's name, --yes approves whichever one is the best when it comes to the transfer.
     is_bound = voter is not None or console.will_ask
-    step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
     summary = []
     if console.will_ask:
         summary = [operator.with_names(f"The {plan}."), moving.consequences([plan.leader.address], target.network)]
+        if risk:
+            summary.append(risk)
     approval = operator.approve(Plan(before, [step] if is_bound else []), text, summary)
     plan = _from_present_leader(plan, operator, is_named=voter is not None, is_bound=is_bound)
     if plan.is_done:
@@ -93,7 +98,7 @@ def transfer(
 def _about_the_move(former: str, leader: str, gap: float | None, operator: Operator) -> str:
     """`gap`: the milliseconds without a leader, if they are known."""
     if gap is None:
-        return f"{former} -> {leader}, though not by this request alone, so the time without a leader is unknown"
+        return f"{former} -> {leader}, and the time without a leader is unknown"
     text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
     if not operator.console.on_terminal:
         return text

@@ -13,7 +13,7 @@ import click
 
 from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
-from ...cluster.leadership.transfer import consequence, consequences
+from ...cluster.leadership.transfer import consequence, consequences, risk_to_quorum
 from ...cluster.leadership.transfer_guards import must_not_lead_again, report_choice_of_database
 from ...cluster.membership.administrator import Administrator, still_present
 from ...cluster.planning.approval import Approval, Scope
@@ -25,7 +25,7 @@ from ...cluster.planning.remedy import remedy
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
 from ...cluster.status.findings import UNLESS_RESTARTED
-from ...cluster.status.node import View
+from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, Standing
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
@@ -76,7 +76,11 @@ class Operator(Administrator):
         if plan.dangers:
             self.is_proven = False
             return plan
-        if not quorum_check.is_needed(plan, node):
+        wants_write = self._wants_test_write(plan, node, bool(declined))
+        lacks_database = wants_write and not self._known_database()
+        if not quorum_check.is_needed(plan, node, has_database=not lacks_database):
+            if wants_write and not lacks_database:
+                self.explain(f"first, a test write in {self._known_database()!r} checks that the others can commit")
             return plan
         if not declined:
             leader = next(member for member in plan.before if member.leads)
@@ -88,6 +92,13 @@ class Operator(Administrator):
         why = declined or quorum_check.why_impossible(plan.before, node)
         self.tell(quorum_check.not_proven(node, why))
         return plan
+
+    def _wants_test_write(self, plan: Plan, node: Member, no_proof: bool) -> bool:
+        lacks_check = node.is_stopped and plan.takes_vote_of(node) and not plan.next_leaders
+        return lacks_check and not (no_proof or self.force)
+
+    def _known_database(self) -> str:
+        return next(iter(known_databases(self.view, self.target.network, self.policy)), "")
 
     def _has_database_for(self, checked: Plan, node: Member) -> bool:
         """Whether the voters that hand over for the check can get the write lock that they need. If not, say so."""
@@ -105,6 +116,9 @@ class Operator(Administrator):
             self.explain(line)
         for leader in plan.former_leaders:
             self.explain(consequence(leader, self.target.network))
+        if self.dry_run:  # otherwise, the summary has them
+            for line in filter(None, [risk_to_quorum(plan, self.target.network), self._about_two_members(plan)]):
+                self.tell(line)
         if plan.dangers and not self.force:
             advice = remedy(plan)
             if advice and any(member.cut_off for member in plan.before):
@@ -120,7 +134,9 @@ class Operator(Administrator):
             report_choice_of_database(self.view, self.target.network, self.policy, self.console)
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
-        if member.replaced:
+        if member.replaced and self.view.find(member.address).would_lead_alone:
+            self.console.warning(f"{member.address} lists only itself as a voter. Stop it first, or it may lead alone")
+        elif member.replaced:
             self.console.notice(f"{member.address} does not count: another node runs at its address")
         elif member.cut_off:
             self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
@@ -160,7 +176,18 @@ class Operator(Administrator):
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))
-        return [self.with_names(line) for line in (" ".join(sentences), about_tolerance(plan)) if line]
+        afterwards = self._about_two_members(plan) or about_tolerance(plan)
+        lines = " ".join(sentences), risk_to_quorum(plan, self.target.network), afterwards
+        return [self.with_names(line) for line in lines if line]
+
+    def _about_two_members(self, plan: Plan) -> str:
+        """A sentence if the plan leaves two voters, of which go-dqlite demotes one (app/roles.go); otherwise ""."""
+        application = self.target.network.application
+        has_go_dqlite = application is not None or bool(self.target.listed)  # the latter are from its cluster.yaml
+        if not has_go_dqlite or [one.role for one in plan.after] != [VOTER, VOTER]:
+            return ""
+        who = "go-dqlite usually" if application is None else application.title
+        return f"Of two members, {who} keeps only one voter. The other soon becomes a spare, which gets no data."
 
     def with_names(self, text: str) -> str:
         """The text with the application's name for each node, where it first has that node's address."""
@@ -180,15 +207,12 @@ class Operator(Administrator):
         """`approve` for a plan that may take the vote from `node`. If that is stopped, a test write follows."""
         is_usual_drain = plan.leaves is not None and node.answers
         summary = self.summary(plan, None if is_usual_drain else node)
-        lacks_check = node.is_stopped and plan.takes_vote_of(node) and not plan.next_leaders
-        databases = []
-        if lacks_check and not (no_proof or self.force):
-            databases = known_databases(self.view, self.target.network, self.policy)
-        if databases:
+        database = self._known_database() if self._wants_test_write(plan, node, no_proof) else ""
+        if database:
             summary.append("A test write comes first.")
         self.approve(plan, question, summary)
-        if databases:
-            check_writes_without(node.address, databases[0], self.target, self.console)
+        if database:
+            check_writes_without(node.address, database, self.target, self.console)
 
     def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
         """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""
@@ -256,32 +280,57 @@ class Operator(Administrator):
 
     # Clusters that an application manages.
 
-    def check(self, change: str, address: str) -> None:
-        """Raise Refused if the application would take this change of a member back, or be broken by it. `change`: add,
-        remove or assign."""
-        application = self.target.network.application
-        if application is None or not application.manages or self.force:
-            return
-        if change == "add":
-            advice = f"Instead, {application.how_to_run(application.add_command())}"
-            raise _taken_back(application, "prepares new members itself", advice)
-        if change == "assign":
-            why = f"chooses the voters itself, and would change {address} back within seconds"
-            raise _taken_back(application, why, application.about_roles())
-        self._check_removal(address, application)
+    @property
+    def _guarded_application(self) -> Application | None:
+        return None if self.force else self.target.network.application
 
-    def _check_removal(self, address: str, assumed: Application) -> None:
+    def check_addition(self) -> None:
+        """Object if an application adds its members itself."""
+        if application := self._guarded_application:
+            self._object(application, "prepares new members itself", f"Instead, {application.how_to_add()}")
+
+    def check_new_role(self, node: Member, role: int) -> None:
+        """Object if an application chooses the roles."""
+        application = self._guarded_application
+        if application is None:
+            return
+        why = f"chooses the voters itself, and may change {node.address} back"
+        if application.manages:
+            why = f"chooses the voters itself, and would change {node.address} back within seconds"
+            advice = application.about_roles()
+        elif role == VOTER:
+            advice = f"To add a member, {application.how_to_add()}"
+        else:
+            name = self.view.names().get(node.address, "")
+            advice = f"To remove it for good, {application.how_to_remove(name, node.address, is_lost=not node.answers)}"
+        self._object(application, why, advice)
+
+    def check_removal(self, node: Member) -> None:
+        """Object if an application has the node among its own members."""
+        from ...cluster.status.application_members import is_same  # see `_membership`
+
+        assumed = self._guarded_application
+        if assumed is None:
+            return
         found = self._membership()
         application = found.application or assumed
-        listed = found.at(address)
+        listed = next((one for one in found.members if is_same(one, Node(node.address, node.id))), None)
         if found.members and listed is None:
             return  # only dqlite knows it
-        why = f"would keep {address} in its own list, and may then refuse new members"
+        why = f"does not learn of this, and keeps {node.address} in its own list"
         if application.takes_in_again:
-            why = f"would take {address} in again within seconds"
-        name = listed.name if listed else ""
-        is_lost = any(node.address == address and not node.is_online for node in self.view.nodes)
-        raise _taken_back(application, why, f"Instead, {application.how_to_remove(name, address, is_lost)}")
+            why = f"would take {node.address} in again within seconds"
+        elif application.manages:
+            why = f"would keep {node.address} in its own list, and may then refuse new members"
+        how = application.how_to_remove(listed.name if listed else "", node.address, is_lost=not node.answers)
+        self._object(application, why, f"Instead, {how}")
+
+    def _object(self, application: Application, why: str, advice: str) -> None:
+        """Raise Refused if the application would take a change back, or be broken by it. Otherwise, only warn."""
+        if application.manages:
+            raise Refused(f"not done: {application.title} {why}", advice=f"{advice}\n--force does it anyway.")
+        self.console.warning(f"{application.title} {why}")
+        self.console.tell("hint", advice, shown=True)
 
     def warn_of_unknown_vote(self, address: str) -> None:
         """For a member that has got its vote from us, in an application that keeps a copy of the role."""
@@ -320,10 +369,6 @@ def _state(members: Members) -> Row:
             for one in members
         ],
     }
-
-
-def _taken_back(application: Application, why: str, advice: str) -> Refused:
-    return Refused(f"not done: {application.title} {why}", advice=f"{advice}\n--force does it anyway.")
 
 
 def policy_of(chosen: ChosenSettings, databases: Databases) -> Policy:

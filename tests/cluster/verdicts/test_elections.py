@@ -9,14 +9,14 @@ import json
 
 import pytest
 
-from dqshell.driver import STANDBY, VOTER
+from dqshell.driver import STANDBY, VOTER, ServerInfo
 from dqshell.errors import Cancelled
 from dqshell.wire import messages
 from tests.cli.program import within
 from tests.cluster.approval import worlds
 from tests.cluster.approval.conftest import own_state, simulated
 from tests.cluster.approval.person import answer_yes
-from tests.driver.simulated import LEADERSHIP_LOST
+from tests.driver.simulated import LEADERSHIP_LOST, NEWEST, OLDEST
 from tests.facts import Facts
 
 __all__ = ["own_state", "simulated"]
@@ -134,3 +134,60 @@ def test_a_transfer_waits_for_the_election_if_the_leader_dies_over_the_request(s
     monkeypatch.setattr("dqshell.cluster.leadership.handover._POLL_SECONDS", 0.5)
     talk = answer_yes(simulated, "transfer B --yes --expect-leader A")
     assert (talk.code, simulated.leader()) == (0, "B"), talk
+
+
+@pytest.mark.parametrize("line", ["drain --strict E", "drain --no-proof A", "remove E", "health --prove"])
+@pytest.mark.parametrize("losses", [1, 100])
+def test_among_five_voters_a_lost_election_is_repeated_once(simulated, monkeypatch, line, losses):
+    with_members(simulated, 5)
+    transfers = note_transfers(simulated)
+    obey = worlds._Administered._administer
+    monkeypatch.setattr(worlds._Administered, "_administer", lambda *a: obey(*a) if len(transfers) > losses else None)
+    monkeypatch.setattr("dqshell.cluster.leadership.handover._POLL_SECONDS", 0.5)
+    talk = answer_yes(simulated, f"{line} --yes")
+    if losses == 1:
+        assert (talk.code, "network" in talk.said) == (0, False), talk
+    else:
+        assert (talk.code in (6, 7), len(transfers), talk.said) == (True, 2, Facts("restarted", "network")), talk
+
+
+@pytest.mark.parametrize(("answer", "election", "claimed"), [(0.2, 0, 200), (12, 0, None), (3, 2, 5000)])
+def test_the_silence_of_the_old_leader_is_no_time_without_a_leader(simulated, monkeypatch, answer, election, claimed):
+    note_transfers(simulated, answer)
+    monkeypatch.setattr(worlds._Administered, "_administer", lambda *_: simulated.sim.depose(election))
+    monkeypatch.setattr("dqshell.cluster.leadership.handover._POLL_SECONDS", 0.5)
+    done = within("-s", simulated.addresses["A"], "transfer", "--yes", simulated.addresses["B"], "-f", "json")
+    assert json.loads(done.stdout)[0]["leaderless_ms"] == claimed
+
+
+@pytest.mark.parametrize("line", ["transfer", "transfer --dry-run", "remove C", "remove C --dry-run"])
+@pytest.mark.parametrize(("kind", "down", "is_said"), [(NEWEST, "C", True), (NEWEST, "D", False), (OLDEST, "C", False)])
+def test_the_plan_says_if_a_long_query_would_stop_the_cluster(simulated, line, kind, down, is_said):
+    simulated.sim.kind = kind
+    simulated.kill(down)
+    talk = answer_yes(simulated, line)
+    assert (talk.code, "<A> is running a long query" in (talk.summary or talk.said)) == (0, is_said), talk
+
+
+@pytest.mark.parametrize("names_the_leader", [False, True])
+@pytest.mark.parametrize("seconds", [3, 1000])
+def test_assign_waits_until_moved_nodes_have_the_list_of_the_recovery(
+    simulated, monkeypatch, names_the_leader, seconds
+):
+    with_members(simulated, 1, standbys=2)
+    sim, respond = simulated.sim, worlds._Administered._response
+    first, *moved = sim.members
+    old = [first, *(ServerInfo(one.id, f"old-{one.address}", VOTER) for one in moved)]
+    sim.down.update(one.address for one in old[1:])
+
+    def as_before_the_move(stream, request):
+        if stream._address != first.address and sim.clock.elapsed < seconds:
+            if isinstance(request, messages.Cluster):
+                return messages.Servers(old)
+            if isinstance(request, messages.Leader) and names_the_leader:
+                return messages.Server(first.id, first.address)
+        return respond(stream, request)
+
+    monkeypatch.setattr(worlds._Administered, "_response", as_before_the_move)
+    done = within("-s", first.address, "assign", "--yes", "--wait", "5", moved[0].address, "voter")
+    assert (done.code == 0, sim.clock.elapsed < 20) == (seconds == 3, True), done
