@@ -99,9 +99,9 @@ def test_the_clusters_own_certificate_is_no_members(lxd: list[Member], given: bo
 @pytest.mark.parametrize(
     ("transport", "said"),
     [
-        ("tls", ["no answer within 3 s", "--transport lxd"]),
+        ("tls", ["--transport lxd"]),  # LXD 5.0 stays silent, and later ones answer in HTTP
         ("tcp", ["closed the connection", "--cert"]),
-        ("microcluster", ["HTTP: 404 Not Found: not found", "--transport"]),
+        ("microcluster", ["HTTP: 404 Not Found", "--transport"]),
     ],
 )
 def test_the_wrong_transport_is_named(lxd: list[Member], transport: str, said: list[str]) -> None:

@@ -6,11 +6,13 @@ import sqlite3
 import subprocess
 import sys
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import SPARE, VOTER, Network
 from dqshell.driver.transport import Tls, dialer
+from tests.certificates import make
 from tests.cli.program import surroundings, within
 from tests.cli.test_metrics import samples
 from tests.driver.nodes import wait_until
@@ -98,6 +100,9 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     columns = "name, description, address, schema, api_extensions, arch, state"
     ghost = f"127.0.0.29:{free_port}"
     members.sql(f"INSERT INTO nodes ({columns}) SELECT 'm9', '', '{ghost}', 1, 1, arch, 1 FROM nodes WHERE id = 1")
+    pem = Path(make(members.home, "m9", "DNS:m9").cert).read_text()  # a member is trusted before it is pending
+    trusted = {"name": "m9", "type": "server", "certificate": "".join(pem.split("-----")[2].split())}
+    lxc(first, "query", "--request", "POST", "--data", json.dumps(trusted), "/1.0/certificates")
     members.follow(members.problem("m9"))
     wait_until(members.is_green, "the pending member is still there")
 
@@ -136,8 +141,8 @@ def test_health_agrees_with_lxd_about_the_states_of_members(members):
 
     members.evacuate(2)
     assert members.with_status("Evacuated") == ["m2"]
-    [warning] = [line for line in members.dqshell("health").stdout.splitlines() if "evacuated" in line]
-    assert warning.startswith("warning: m2 ")
+    [warning] = [line for line in members.dqshell("health").stdout.splitlines() if line.startswith("warning: m2 ")]
+    assert "evacuated" in warning
     members.follow(f"{warning} --force")  # it would ask
     assert members.with_status("Evacuated") == []
     assert "evacuated" not in members.dqshell("health").stdout
@@ -168,7 +173,7 @@ def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
 
     members.restart(2)
     wait_until(lambda: len(members.with_status("Online")) == 3, "the restart has not cured it")
-    assert members.is_green()
+    wait_until(members.is_green, "m2 does not get its vote back", 120)  # LXD 6 takes it at a shutdown
 
 
 def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(members):

@@ -31,6 +31,11 @@ class Pace:
     offline_after: int = 20  # LXD's default; heartbeats come twice as often
     verdict_after: float = 60
 
+    @property
+    def outlasts_elections(self) -> bool:
+        """With a short limit, a change of leader is enough for all members to count as offline for a moment."""
+        return self.offline_after >= Pace.offline_after
+
 
 PACES = {
     "slow-shutdown": Pace(15, 2),  # a heartbeat arrives during the shutdown
@@ -42,8 +47,9 @@ PACES = {
 def _reboot(cluster: Cluster, pace: Pace, address: str) -> None:
     member = next(member for member in cluster.members if member.address == address)
     cluster.first.wait_until_ready()
-    # With a short limit, a change of leader is enough for all members to count as offline for a moment.
-    if pace.offline_after >= Pace.offline_after and (offline := cluster.offline()):
+    # The only voter of two has lent its vote. As `drain` warns, the list of members is of no use until it has it back.
+    is_only_voter = len(cluster.members) == 2 and member is cluster.first
+    if pace.outlasts_elections and not is_only_voter and (offline := cluster.offline()):
         raise Damage(f"{member.name} goes down while these members are offline: {', '.join(offline)}")
     time.sleep(pace.shutdown)
     member.stop()
@@ -76,7 +82,11 @@ def drain(cluster: Cluster, pace: Pace, dqshell: Dqshell | None) -> None:
     dqshell.run(f"drain --yes {member.name}")
     _reboot(cluster, pace, member.address)
     dqshell.run(f"undrain --yes --wait 120 {member.name}")
-    dqshell.run("compare")
+    compared = dqshell.run("compare", (0, 7))
+    if compared.code == 7 and "VACUUM" not in compared.text:  # each start of LXD 6 looks like one
+        dqshell.faults.append("compare was refused")
+    if not pace.outlasts_elections:
+        cluster.wait_for_heartbeats()
     dqshell.run("health --prove --yes")
     dqshell.run(f"transfer --yes {member.name}", (0, 7))
 

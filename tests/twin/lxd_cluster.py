@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 _PATIENCE = 120.0  # seconds for each step
-_HEARD_BEFORE = "SELECT count(*) FROM nodes WHERE coalesce(unixepoch(heartbeat), 0) <"
 _EMPTY_INSTANCE = {
     "source": {"type": "none"},
     "config": {"security.privileged": "true"},
@@ -147,6 +146,11 @@ class Cluster:
     def offline(self) -> list[str]:
         return [member.name for member, listed in self._listed().items() if listed["status"] != "Online"]
 
+    def wait_for_heartbeats(self) -> None:
+        """Wait for a new one of each member. By an old one, it may be online now, and offline a moment later."""
+        heard = f"SELECT count(*) FROM nodes WHERE unixepoch(heartbeat) > {int(time.time())}"
+        wait_for(lambda: self.first.sql(heard) == [[len(self.members)]], "a member answers no heartbeat")
+
     def wait_until_settled(self) -> None:
         wait_for(lambda: not self.offline(), "members stay offline")
         voters = 3 if len(self.members) > 2 else 1
@@ -192,13 +196,11 @@ class Cluster:
             if member.process.poll() is not None:
                 raise Damage(f"{member.name} has ended")
         _kill(self.members)  # in an orderly shutdown, the last ones would wait for a quorum
-        started = int(time.time()) + 1
         for member in self.members:
             member.start()
         for member in self.members:
             member.wait_until_ready()
-        # A member may be online by a heartbeat from before, and offline a moment later.
-        wait_for(lambda: self.first.sql(f"{_HEARD_BEFORE} {started}") == [[0]], "a member answers no heartbeat")
+        self.wait_for_heartbeats()
         self.wait_until_settled()
         if (found := self.first.sql("SELECT * FROM pragma_integrity_check")) != [["ok"]]:
             raise Damage(f"SQLite finds faults: {found}")
