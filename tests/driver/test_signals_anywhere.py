@@ -116,8 +116,8 @@ def imitates_the_kernel(_number, _frame):
     raise TimeoutError(errno.ETIMEDOUT, "too late")
 
 
-@pytest.mark.parametrize(("handler", "kind"), [(removes_itself, TimeoutError), (imitates_the_kernel, driver.Error)])
-def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, database, handler, kind, monkeypatch):
+@pytest.mark.parametrize("handler", [removes_itself, imitates_the_kernel])
+def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, database, handler, monkeypatch):
     send = socket.socket.send
 
     def send_and_signal(*arguments):
@@ -133,7 +133,24 @@ def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, datab
         program.execute("CREATE TABLE t (a)")
         program.execute("INSERT INTO t VALUES (1)")
         monkeypatch.setattr(socket.socket, "send", send_and_signal)
-        with handled_by(handler), pytest.raises(kind, match="too late") as raised:
+        with handled_by(handler), pytest.raises(TimeoutError, match="too late") as raised:
             program.execute("INSERT INTO t VALUES (2)")
         assert raised.value.outcome is Outcome.UNKNOWN
         assert referee.execute("DELETE FROM t WHERE a = 2").rowcount <= 1
+
+
+def test_nor_for_that_of_a_receive(cluster, database, monkeypatch):
+    receive = socket.socket.recv_into
+
+    def signal_and_receive(*arguments):
+        if current_thread() is main_thread():
+            monkeypatch.undo()
+            signal.raise_signal(signal.SIGUSR1)
+        return receive(*arguments)
+
+    with closing(driver.connect(cluster.addresses, database, autocommit=True)) as program:
+        program.execute("CREATE TABLE t (a)")
+        monkeypatch.setattr(socket.socket, "recv_into", signal_and_receive)
+        with handled_by(imitates_the_kernel), pytest.raises(TimeoutError, match="too late") as raised:
+            program.execute("SELECT a FROM t")
+    assert raised.value.errno == errno.ETIMEDOUT

@@ -281,7 +281,7 @@ class Exchange:
                 except WaitExpired:
                     silent = self._watch(reply_timeout, silent + wait, is_sent=False)
         except BaseException as error:
-            if isinstance(error, OSError) and is_from_network(error):
+            if isinstance(error, OSError) and is_from_network(error, self._stream):
                 lost = self._lost(error)
                 # From the first byte on, the node may have got the whole request.
                 raise self._broken(lost if sent or self._stream.has_asked else NotSent(lost.message)) from None
@@ -339,7 +339,7 @@ class Exchange:
                 silent = self._watch(reply_timeout, silent + wait, is_sent=True)
                 continue
             except OSError as error:
-                if not is_from_network(error):
+                if not is_from_network(error, self._stream):
                     raise
                 raise self._lost(error) from None
             if not received:
@@ -377,7 +377,7 @@ class Exchange:
             if goes_on and silence.is_time_to_inquire(delay) and (inquiry := self._inquiry()):
                 silence.inquire(inquiry)
         except OSError as error:
-            if not is_from_network(error):
+            if not is_from_network(error, self._stream):
                 raise
             raise self._given_up(error) from None
         except ConnectionDropped as error:
@@ -487,7 +487,7 @@ class Exchange:
         except WaitExpired:
             return self._buffer[:0]
         except OSError as error:
-            if not is_from_network(error):
+            if not is_from_network(error, self._stream):
                 raise
             raise self._lost(error) from None
         if not received:

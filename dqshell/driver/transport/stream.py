@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted
-from .tcp import Tcp
+from .tcp import Stalled, Tcp
 
 if TYPE_CHECKING:
     from .certificate import Certificate
@@ -33,9 +33,13 @@ class WaitExpired(TimeoutError):
     """One of our own waits has reached its limit. Only this proves that nothing was sent or received."""
 
 
-def is_from_network(error: OSError) -> bool:
-    """Whether the kernel, TLS or one of our waits raised this. A program's own TimeoutError has no number."""
-    return error.errno is not None or isinstance(error, WaitExpired)
+def is_from_network(error: OSError, stream: Stream) -> bool:
+    """Whether the kernel, TLS or one of our waits raised this, and not the program, for example in a signal handler."""
+    if isinstance(error, (WaitExpired, Stalled)):
+        return True
+    if isinstance(error, TimeoutError) and getattr(stream, "has_peer", False):  # a `dial` may have its own streams
+        return False
+    return error.errno is not None
 
 
 class Stream:
@@ -74,6 +78,11 @@ class Stream:
         return None
 
     @property
+    def has_peer(self) -> bool:
+        """False once the kernel has given the connection up. That never happens to a unix socket."""
+        return self._socket.family == socket.AF_UNIX or bool(self.peer_address)
+
+    @property
     def peer_address(self) -> str:
         """The IP address and port that the socket is connected to; "" if it has none."""
         try:
@@ -94,7 +103,7 @@ class Stream:
             return self._socket.send(data)
         except OSError as error:
             # A socket that has really failed has no peer any more. Otherwise, a signal handler may have raised this.
-            if self._awaited(error, POLLOUT) or (is_from_network(error) and not self.peer_address):
+            if self._awaited(error, POLLOUT) or (is_from_network(error, self) and not self.peer_address):
                 self.has_asked = False
             raise
 

@@ -30,6 +30,10 @@ _RESET, _ORDERLY = struct.pack("ii", 1, 0), struct.pack("ii", 0, 0)  # struct li
 _INFO = struct.Struct("=2x B B 20x I 28x I 8x I 48x Q 16x I 4x I")
 
 
+class Stalled(TimeoutError):
+    """We have given a silent peer up, before the kernel would."""
+
+
 class Counters(NamedTuple):
     """What the kernel has counted for one connection."""
 
@@ -130,7 +134,7 @@ class Tcp:
         if now.retransmits < 2:
             stalled = min(stalled, now.since_acknowledgement / 1e3) if now.probes > 2 else 0.0
         if stalled >= patience + 4 * now.round_trip / 1e6:
-            raise TimeoutError(errno.ETIMEDOUT, os.strerror(errno.ETIMEDOUT))
+            raise Stalled(errno.ETIMEDOUT, os.strerror(errno.ETIMEDOUT))
         return (now.acknowledged, now.arrived) != (before.acknowledged, before.arrived)
 
     def rest(self) -> None:
