@@ -18,14 +18,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass, field
 from typing import BinaryIO
 
 from ..cluster.status.target import Target
 from ..data_directory.header import MAGIC
 from ..driver import STANDBY, VOTER, Connection, Listener, Network
-from ..driver.node.crashes import during_copy, may_ask_another, suspected
+from ..driver.node.crashes import during_copy, may_ask_another, suspected, suspecting
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
@@ -253,7 +253,9 @@ class _Copy:
         connection.timeout = self._preparing
         self._progress(f"{connection.address} prepares the files of {database!r}")
         try:
-            if not apply_log(database, connection, releases, self._options.databases, self._options.listener):
+            with _before_the_copy():
+                exists = apply_log(database, connection, releases, self._options.databases, self._options.listener)
+            if not exists:
                 raise no_database(connection, database)
             # A leader refuses DUMP during a checkpoint. A VACUUM may come next, so each attempt chooses the way anew.
             return when_unlocked(connection, lambda: self._attempt(must_lead, unsafe, rows_to, has_it))
@@ -291,7 +293,8 @@ class _Copy:
 
     def _refusal_of_sql(self) -> Failure | None:
         """Why the node runs no query; None if it does, and so leads. Raises Busy."""
-        answer = self._connection.ask(QuerySql(0, "SELECT 1"))
+        with _before_the_copy():
+            answer = self._connection.ask(QuerySql(0, "SELECT 1"))
         if not isinstance(answer, Failure):
             return None
         if answer.code == _SQLITE_BUSY:
@@ -355,11 +358,13 @@ class _Copy:
         leader = self._connection
         main = self._files[0]
         with _reading(leader):
-            shape = Shape.of(leader)
+            with _before_the_copy():
+                shape = Shape.of(leader)
             self._options.sizes[self._database] = shape.pages * shape.page_size
             if shape.is_large and not shape.may_await_checkpoint:
                 return None
-            has_pages = sends_pages(leader)
+            with _before_the_copy():
+                has_pages = sends_pages(leader)
             if has_pages and shape.pages >= CHECKPOINT_PAGES:
                 if copy_pages_if_idle(leader, main, self._tell):
                     return self._sizes_after_sql()
@@ -434,6 +439,10 @@ class _Copy:
         self._connection.timeout = self._silence
         if self._throttle.is_due():
             self._progress(f"copying from {self._connection.address}: {readable_size(done)} of {readable_size(size)}")
+
+
+def _before_the_copy() -> AbstractContextManager[None]:
+    return suspecting("a request that prepares the copy", is_routine=True)
 
 
 @contextmanager

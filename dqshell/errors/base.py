@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         stays: bool
         survives: bool
         may_have_crashed: bool
+        was_routine: bool
         may_still_arrive: bool
         may_still_run: bool
         asks_for_rollback: bool
@@ -88,6 +89,7 @@ class Error(Exception):
     An error never changes after it was raised. Whoever knows more raises a copy: see `amended`.
 
     `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
+    `was_routine`: that request was one of our own, of which no node is known to die.
     `may_still_arrive`: the request may still take effect, because it may be on its way to a node that leads on.
     `may_still_run`: the statement was interrupted before its answer, and the node may go on running it.
     `asks_for_rollback`: the advice is to end a lost transaction with ROLLBACK. Giving other advice resets this.
@@ -101,6 +103,7 @@ class Error(Exception):
     survives = True
     stays = False
     may_have_crashed = False
+    was_routine = False
     may_still_arrive = False
     may_still_run = False
     asks_for_rollback = False

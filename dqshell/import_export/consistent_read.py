@@ -13,16 +13,16 @@ from __future__ import annotations
 
 import marshal
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from math import inf
 from tempfile import TemporaryFile
 from typing import Any, BinaryIO, Protocol
 
 from ..driver import Result, Session
-from ..driver.node.crashes import may_ask_another
+from ..driver.node.crashes import died_in_routine, may_ask_another
 from ..driver.quirks.releases import DIES_OF_READERS
 from ..driver.sessions.retry_rule import Attempts
-from ..errors import NotApplied, ReadCutOff, TimedOut
+from ..errors import NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
 from ..output.console import Console
 from ..render.renderer import Write
 from ..sqltext.subquery import Subquery
@@ -70,8 +70,9 @@ def read_consistently(
         hard_limit = Deadline(session.limits.statement or inf)  # it ends a transaction, too
         try:
             return _read(session, console, plan, work, pass_on)
-        except NotApplied as error:
-            if not (may_begin_again and may_ask_another(error)) or hard_limit.has_passed:
+        except (NotApplied, NodeUnreachable) as error:
+            is_harmless = may_ask_another(error) or died_in_routine(error)
+            if not (may_begin_again and is_harmless) or hard_limit.has_passed:
                 raise
             attempts.failed(error)
             console.notice(f"{error.node}: {error.reason}; reading again")
@@ -83,7 +84,9 @@ def _read(
     if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
         with closing(_HeldOutput()) as held:
             with session.atomic(write=False):
-                is_small = _is_small(session, plan(session))
+                with _routine():
+                    queries = plan(session)
+                is_small = _is_small(session, queries)
                 if is_small:
                     work(session, held.add)
             for text in held:
@@ -96,12 +99,23 @@ def _read(
                 work(copy, write)
                 return
     with session.atomic(write=False):
-        plan(session)
+        with _routine():
+            plan(session)
         work(session, write)
 
 
+@contextmanager
+def _routine() -> Iterator[None]:
+    """Around queries that read none of the user's rows."""
+    try:
+        yield
+    except TransactionLost as error:
+        raise error.amended(was_routine=True) from None
+
+
 def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
-    [(size,)] = _numbers(session, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+    with _routine():
+        [(size,)] = _numbers(session, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
     if size <= ALWAYS_SMALL_BYTES:
         return True
     room = min(max(size / _DATABASE_TO_TABLES_RATIO, ALWAYS_SMALL_BYTES), _NEVER_SMALL_BYTES)

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.lookup import look_at_all, look_briefly, why_no_leader
+from ..cluster.status.lookup import connect_to_leader, look_at_all, look_briefly, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import SPARE, role_name
 from ..driver.routing.next_steps import advice_without_leader
-from ..errors import NoLeader
+from ..errors import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
 
 Row = dict[str, Cell]
@@ -27,7 +28,7 @@ def show_nodes(console: Console, target: Target) -> None:
 
     Raises NoLeader after that if there is no leader.
     """
-    view = look_at_all(console, target, needs_members=False)
+    view = _look_past_a_failover(console, target)
     is_delimited = console.settings.mode in ("csv", "list", "tabs", "tsv")
     if console.is_for_a_person:
         rows = _rows_for_a_person(view, is_delimited)
@@ -50,6 +51,26 @@ def show_nodes(console: Console, target: Target) -> None:
         raise _no_leader(view, console)
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
+
+
+def _look_past_a_failover(console: Console, target: Target) -> View:
+    """Look at all nodes. An election is awaited only if a voter has died while it was asked, and nobody leads."""
+    view = look_at_all(console, target, needs_members=False)
+    cut = [node.address for node in view.voters if _has_closed_connection(node)]
+    if view.leader is not None or not (cut and view.majority_answers):
+        return view
+    target = target.reached_through(node.address for node in view.nodes)
+    view = look_at_all(console, target, needs_members=False)
+    if not any(node.refuses_connections for node in view.voters if node.address in cut):
+        return view  # a tunnel, or a node that expects TLS, closes every connection
+    with suppress(NoLeader):
+        connect_to_leader(console, target).close()
+    return look_at_all(console, target, needs_members=False)
+
+
+def _has_closed_connection(node: Node) -> bool:
+    error = node.error
+    return error is not None and isinstance(error.__cause__ or error, (ConnectionLost, NotSent))
 
 
 def _row(node: Node) -> Row:

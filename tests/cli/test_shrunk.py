@@ -324,11 +324,12 @@ def test_a_node_without_a_leader_is_copied_only_if_that_is_demanded(fresh_cluste
 def test_a_request_that_kills_a_node_reaches_no_other(
     words, fresh_cluster: ClusterFactory, database, tmp_path, monkeypatch
 ) -> None:
-    """Here, each node dies that is asked for a copy, or for the database's size."""
+    """Each node dies that is asked for a copy, or for the database's size. Only that question gets a second try."""
     cluster = fresh_cluster(3, UNHURRIED_MS)
     assert run(cluster, database, "CREATE TABLE t (a)").code == 0
     deadly = [messages.encode(messages.Dump(database)), b"sqlite_dbpage" if "compare" in words else b"page_count"]
     killed: list[str] = []
+    requests: list[bytes] = []
     send = Exchange._send
 
     def kill(self: Exchange, request: bytes, *more, **named) -> None:
@@ -336,6 +337,7 @@ def test_a_request_that_kills_a_node_reaches_no_other(
             return send(self, request, *more, **named)
         number = cluster.addresses.index(self.address) + 1
         killed.append(self.address)
+        requests.append(request)
         cluster.pause(number)
         send(self, request, *more, **named)
         return cluster.kill(number)
@@ -343,8 +345,8 @@ def test_a_request_that_kills_a_node_reaches_no_other(
     monkeypatch.setattr(Exchange, "_send", kill)
     words = [{"DB": database, "FILE": f"{tmp_path}/copy.db"}.get(word, word) for word in words]
     done = run(cluster, *words, DQSHELL_CREATE="", XDG_STATE_HOME=str(tmp_path))
-    assert (done.code, len(killed)) == (4, 1), done
-    assert done.stderr == Facts(killed[0], "may have crashed the node")
+    assert (done.code, len(killed)) == (4, 2 if b"page_count" in requests[0] else 1), done
+    assert done.stderr == Facts(killed[-1], "may have crashed the node")
 
 
 @pytest.mark.sampled(3)

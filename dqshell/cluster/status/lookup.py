@@ -1,6 +1,7 @@
 """Find the nodes, one of them, or the leader, without waiting for more than a command needs.
 
     to show the state of nodes              look_at_all
+    to notice that a cluster is rebuilt     look_at_answering
     to learn who leads, or who is a member  look_briefly
     to work with one node                   find_node, connect_to_leader
     to plan a change                        survey, in survey.py
@@ -15,7 +16,7 @@ from __future__ import annotations
 from ...driver import Connection, Listener, Search, ServerInfo
 from ...driver.routing.known_cluster import KnownCluster
 from ...driver.routing.next_steps import advice_without_leader
-from ...driver.routing.remembered_members import search_with_others
+from ...driver.routing.remembered_members import remembered_cluster, search_with_others
 from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...system.shell_command import shell_command
 from .node import Node, View
@@ -71,9 +72,20 @@ def look_at_all(listener: Listener, target: Target, *, needs_members: bool = Tru
     return view
 
 
+def look_at_answering(target: Target) -> View:
+    """The cluster, for a caller that needs no silent node. Those get only a moment once the leader is known."""
+    return _look(target, Listener(), once_led(_BRIEF_STEP_SECONDS))
+
+
 def look_briefly(listener: Listener, target: Target) -> Leadership:
     """The leader and the members, without waiting for the other nodes once a majority has named the leader."""
     timeout = target.network.brief(_BRIEF_STEP_SECONDS)
+    if timeout > _BRIEF_STEP_SECONDS and remembered_cluster(target.network, target.cluster):
+        # The remembered members are asked only when the named ones have failed, which must not take that long.
+        view = _look(target, listener, once_led(), _BRIEF_STEP_SECONDS)
+        if view.leader_is_confirmed:
+            return Leadership(view)
+        target = target.reached_through(target.cluster.addresses)
     return Leadership(_look(target, listener, once_led(), timeout))
 
 
@@ -118,6 +130,8 @@ def connect_to_leader(listener: Listener, target: Target, patient: bool = False)
             raise
     nodes = search(target.cluster)
     try:
-        return nodes.run(target.wait, patient)
+        connection = nodes.run(target.wait, patient)
+        nodes.census.tell_members(nodes.members)  # for the next search, if only this leader was named
+        return connection
     finally:
         listener.detail(f"looked for the leader: {'; '.join(map(str, nodes.verdicts))}")

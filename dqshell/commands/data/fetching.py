@@ -10,7 +10,8 @@ from ...backups.dump import CopyOptions, dump
 from ...cluster.status.lookup import connect_to_leader
 from ...cluster.status.target import Target
 from ...driver import Connection
-from ...errors import ConnectionDropped, NotLeader, ReadCutOff
+from ...driver.node.crashes import died_in_routine
+from ...errors import ConnectionDropped, NodeUnreachable, NotLeader, NotSent, ReadCutOff
 from ...output.console import Console
 
 Copied = TypeVar("Copied")
@@ -48,16 +49,22 @@ def dump_files(
 
 
 def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
-    """Copy from the leader, again if the leadership moves during that, and once more if the network loses it."""
+    """Copy from the leader, again if the leadership moves during that.
+
+    It is also tried once more if the network loses the copy, or if the leader dies before it was asked for one.
+    """
+    has_lost_leader = False
     for attempt in range(1, _MAX_ATTEMPTS + 1):
         with connect_to_leader(console, target, patient=attempt > 1) as connection:
             try:
                 return copy(connection)
-            except (NotLeader, ReadCutOff) as error:
+            except (NodeUnreachable, NotLeader, NotSent, ReadCutOff) as error:
                 # Unless the network is to blame, the request may have crashed the node, and may crash the next one.
                 is_first_drop = attempt == 1 and isinstance(error.__cause__, ConnectionDropped)
                 may_try_again = isinstance(error, NotLeader) or is_first_drop
+                if died_in_routine(error) and not has_lost_leader:
+                    may_try_again = has_lost_leader = True
                 if attempt == _MAX_ATTEMPTS or not may_try_again:
                     raise
-                console.notice(f"{error.node}: {error.message}; copying again")
+                console.notice(f"{error.node}: {error.reason}; copying again")
     raise AssertionError("the last attempt ends")

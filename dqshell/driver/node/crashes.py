@@ -3,11 +3,17 @@
 Every loop over nodes or leaders checks with this module. Questions about the cluster, such as LEADER, are never
 suspected, nor are BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of rows, exactly-once
 writes, and `run_transaction`) gets one more try, if sessions/retry_rule.py allows it.
+
+So do routine requests: opening a database, and our own questions before the user's work. They are what the application
+does on the next leader anyway. A copy of a database is not routine, nor is anything that has the user's SQL in it.
 """
 
 from __future__ import annotations
 
-from ...errors import ConnectionDropped, Error, NoAnswer, ReadCutOff
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ...errors import ConnectionDropped, ConnectionLost, Error, NoAnswer, NodeUnreachable, NotSent, ReadCutOff
 from ...system.shell_command import shell_command
 
 LARGE_COPY_BYTES = 1 << 24  # a smaller copy takes a node only milliseconds, and little memory
@@ -16,6 +22,13 @@ LARGE_COPY_BYTES = 1 << 24  # a smaller copy takes a node only milliseconds, and
 def may_ask_another(error: Error) -> bool:
     """Whether the request that failed with this error may be sent to another node."""
     return not error.may_have_crashed
+
+
+def died_in_routine(error: Error) -> bool:
+    """Whether the node went away during or between routine requests, so that one more leader may be tried."""
+    if error.may_have_crashed:
+        return error.was_routine
+    return isinstance(error, (NodeUnreachable, NotSent)) and not isinstance(error.__cause__, NoAnswer)
 
 
 def during_copy(error: Error, size: int | None) -> Error:
@@ -29,15 +42,26 @@ def during_copy(error: Error, size: int | None) -> Error:
     return error
 
 
-def suspected(request: str, error: Error) -> ReadCutOff:
+def suspected(request: str, error: Error, *, is_routine: bool = False) -> ReadCutOff:
     """The error to report if `may_ask_another` forbids going on with a `request` that changes nothing."""
     harm = "may have crashed the node, so no other node was asked"
     if isinstance(error, NoAnswer):
         harm = "may have stalled the node, so no other node was asked"
     verdict = ReadCutOff(
-        f"{error.message}; {request} {harm}",
+        error.message,
         node=error.node,
         advice=f"Nothing was changed. Check with `{shell_command('dqshell', 'nodes')}` whether the node runs. "
         "If not, read its log before you try again.",
     )
-    return verdict.amended(may_have_crashed=True)
+    return verdict.amended(detail=f"{request} {harm}", may_have_crashed=True, was_routine=is_routine)
+
+
+@contextmanager
+def suspecting(request: str, *, is_routine: bool = False) -> Iterator[None]:
+    """Raise the error of `suspected` if the node goes away during this block."""
+    try:
+        yield
+    except ConnectionLost as error:
+        if may_ask_another(error):
+            raise
+        raise suspected(request, error, is_routine=is_routine) from None

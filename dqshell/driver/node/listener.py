@@ -33,7 +33,10 @@ class Listener:
         self.notice(message)
 
     def danger(self, message: str) -> None:
-        """A notice that a node may crash or be damaged. Nothing hides it: whoever takes no notices gets a warning."""
+        """A notice that a node may crash or be damaged, or that writes may go to another cluster.
+
+        Nothing hides it: whoever takes no notices gets a warning.
+        """
         if getattr(self.notice, "__func__", None) is Listener.notice:
             self.warning(message)
         else:

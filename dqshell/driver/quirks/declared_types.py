@@ -34,6 +34,7 @@ from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params
 from ..node.connection import Connection
+from ..node.crashes import suspecting
 from ..node.exchange import Patience
 from .result_columns import long_names
 from .typed_columns import QUERIES_FOR_MAIN, TypedColumns
@@ -149,7 +150,11 @@ class DeclaredTypes:
         if sql not in self._result_names and long_names(sql) is None:
             if len(self._result_names) == _MAX_CACHE_ENTRIES:
                 self._result_names.clear()
-            self._result_names[sql] = self._ask_for_names(connection, sql) if typed.may_be_returned_by(sql) else None
+            names = None
+            if typed.may_be_returned_by(sql):
+                with suspecting("a request that prepares the statement"):
+                    names = self._ask_for_names(connection, sql)
+            self._result_names[sql] = names
         return list(takewhile(lambda query: not typed.may_be_returned_by(query), behind))
 
     def _ask_for_names(self, connection: Connection, sql: str) -> list[str]:

@@ -69,16 +69,20 @@ _SCHEMA_TABLES = ("sqlite_master", "sqlite_schema")
 _TEMPORARY_SCHEMA_TABLES = ("sqlite_temp_master", "sqlite_temp_schema")
 
 
-def check_database(name: str) -> None:
-    """Refuse a name that crashes the server when it is opened or first written to. Raises EndangersServer."""
-    reason = ""
+def danger_of_name(name: str) -> str:
+    """Why a database of this name crashes the server when it is opened or first written to; "" if it does not."""
     if not name or name == ":memory:" or name.startswith("file:"):
-        reason = "the first write to it crashes the server; choose a plain name"
-    elif name.endswith(("-wal", "-journal")):
-        reason = "servers take it for the log of another database, and some crash; choose another name"
-    elif len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME_BYTES:
-        reason = f"names of more than {MAX_DATABASE_NAME_BYTES} bytes crash the server; choose a shorter one"
-    if reason:
+        return "the first write to it crashes the server; choose a plain name"
+    if name.endswith(("-wal", "-journal")):
+        return "servers take it for the log of another database, and some crash; choose another name"
+    if len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME_BYTES:
+        return f"names of more than {MAX_DATABASE_NAME_BYTES} bytes crash the server; choose a shorter one"
+    return ""
+
+
+def check_database(name: str) -> None:
+    """Refuse a name that crashes the server. Raises EndangersServer."""
+    if reason := danger_of_name(name):
         _log.info("the name of a database is refused: %s", reason)
         raise EndangersServer(f"database name {name[:40]!r} refused: {reason}")
 

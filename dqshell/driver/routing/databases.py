@@ -16,13 +16,13 @@ from __future__ import annotations
 
 from binascii import crc32
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import AbstractContextManager, closing
 
 from ...errors import Abandoned, ConnectionLost, DatabaseError, Interrupted, NoAnswer, NotSent, ProgrammingError
 from ...system.deadline import Deadline
 from ...wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from ..node.connection import Connection
-from ..node.crashes import during_copy, may_ask_another, suspected
+from ..node.crashes import during_copy, may_ask_another, suspecting
 from ..quirks.refusals import SEVERAL_DATABASES
 from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, MIXES_DATABASES, Releases, identify
 from .cluster_cache import Databases
@@ -40,6 +40,15 @@ _NOT_OPEN_CODE = 12  # the leader's error code for a query before any database i
 def exists(database: str, leader: str, members: Sequence[ServerInfo], network: Network) -> bool:
     """Whether the cluster has a database with this name. Raises as `find` does."""
     return find(database, leader, members, network) == database
+
+
+def has_tables(database: str, leader: str, network: Network) -> bool:
+    """Whether this leader has the database, and a table in it. Raises as `find` does."""
+    if not exists(database, leader, (), network):
+        return False
+    with closing(network.connect(leader)) as connection:
+        connection.open(database)
+        return bool(connection.query("SELECT 1 FROM sqlite_master WHERE type = 'table' LIMIT 1").fetchall())
 
 
 def look_up(
@@ -63,6 +72,10 @@ def look_up(
     return name
 
 
+def _looking_for(database: str, *, is_routine: bool) -> AbstractContextManager[None]:
+    return suspecting(f"looking for the database {database!r}", is_routine=is_routine)
+
+
 def _is_blank(connection: Connection) -> bool:
     from ..quirks.shrinking import Shape  # most runs open a database that is known
 
@@ -71,7 +84,7 @@ def _is_blank(connection: Connection) -> bool:
 
 def _has_content(database: str, leader: str, network: Network, known: Databases, listener: Listener) -> bool:
     """Open the database, and warn once if that may have harmed the leader."""
-    with closing(network.connect(leader)) as connection:
+    with closing(network.connect(leader)) as connection, _looking_for(database, is_routine=True):
         connection.open(database)
         if not _is_blank(connection):
             return True
@@ -89,7 +102,7 @@ def may_confuse(database: str, address: str, network: Network, preparing: float 
 
     It is asked for a shorter name. So only a server that compares the beginnings of names makes a copy for this.
     """
-    with closing(_Copies(address, network, preparing)) as copies:
+    with closing(_Copies(address, network, preparing)) as copies, _looking_for(database, is_routine=False):
         if not identify(copies.connect()).may(COMPARES_BEGINNINGS):
             return False
         try:
@@ -118,16 +131,18 @@ def find(
     followers = [member for member in members if member.address != leader and member.role != SPARE]
     if kind is not None and kind.may(CRASHES_ON_DUMP):
         followers = []
+    seems_missing = False
     # One follower that answers is enough. A stand-by is best, because no commit waits for it.
     for member in sorted(followers, key=lambda member: member.role != STANDBY):
         try:
             if name := found_by(database, member.address, network, preparing=preparing, members=members):
                 return name
+            seems_missing = True
             break
         except DatabaseError as error:
             if not may_ask_another(error):
                 raise
-    return found_by(database, leader, network, leads=True, preparing=preparing)
+    return found_by(database, leader, network, leads=True, preparing=preparing, seems_missing=seems_missing)
 
 
 def found_by(
@@ -137,16 +152,17 @@ def found_by(
     leads: bool = False,
     preparing: float = 0.0,
     members: Sequence[ServerInfo] = (),
+    seems_missing: bool = False,
 ) -> str:
     """The name of the database that one node would open for this name, as for `find`. Raises DatabaseError.
 
     A follower on which DUMP may crash is not asked. `members`: the list that the address is from, if it was not
-    checked yet that the node is that member.
+    checked yet that the node is that member. `seems_missing`: another node has had nothing to copy.
     """
     with closing(_Copies(address, network, preparing, members)) as copies:
         connection = copies.connect()
         kind = identify(connection)
-        try:
+        with _looking_for(database, is_routine=seems_missing or kind.may(CRASHES_ON_DUMP)):
             if not kind.may(CRASHES_ON_DUMP):
                 return copies.name_of(database, kind)
             if not leads:
@@ -156,10 +172,6 @@ def found_by(
             if _is_blank(connection):  # nothing was ever written to it, so it counts as missing
                 return ""
             return database
-        except ConnectionLost as error:
-            if may_ask_another(error):
-                raise
-            raise suspected(f"looking for the database {database!r}", error) from None
 
 
 class _Copies:

@@ -196,6 +196,7 @@ class Census:
         """Whether it is a named server that lists only known members, and no other member answers.
 
         Nothing tells a first node that is left alone from a new cluster, so the user's choice of address decides.
+        A session also demands that its database has tables there (see Link).
         """
         lists_only_ours = keys(self.strangers[stranger]) <= keys(self._known)
         return lists_only_ours and stranger in self._cluster.servers and not self.answering

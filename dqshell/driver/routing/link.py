@@ -27,12 +27,13 @@ from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from ...wording import joined
 from ..node.advice import how_to_restart
 from ..node.connection import Connection
-from ..node.crashes import may_ask_another, suspected
+from ..node.crashes import died_in_routine, may_ask_another, suspecting
 from ..node.cut_results import Cleanup
-from ..quirks.refusals import check_statement
+from ..quirks.refusals import check_statement, danger_of_name
 from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
-from .cluster_identity import distinctive, going_on_with, keys, same_cluster
-from .known_cluster import KnownCluster
+from .cluster_identity import another_cluster, distinctive, going_on_with, keys, same_cluster
+from .databases import has_tables
+from .known_cluster import KnownCluster, go_to
 from .leader import Search
 from .network import Limits, Listener, Network
 from .remembered_members import remember, search_with_others
@@ -261,6 +262,7 @@ class Link:
 
     def _find(self, begun: float, is_for_reading: bool) -> Connection:
         """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
+        has_lost_leader = False
         while True:
             connection = self._search(clock.monotonic() - begun)
             search = self._latest_search
@@ -269,7 +271,10 @@ class Link:
             try:
                 self._identify(connection, members, is_for_reading)
                 is_identified = True
-                self._open_if_allowed(connection, members)
+                with suspecting("preparing the connection", is_routine=True):
+                    if search.census.has_moved:
+                        self._check_successor(connection.address, members)
+                    self._open_if_allowed(connection, members)
             except BaseException as error:
                 connection.close()
                 self._forget_voters()
@@ -277,7 +282,14 @@ class Link:
                     raise
                 # The node has just failed, or lost the leadership.
                 _log.info("%s leads, but preparing the connection failed: %s", connection.address, error.for_log)
-                self._check_may_search_again(error, connection.address, members, is_identified, begun)
+                if is_identified and died_in_routine(error):
+                    if has_lost_leader:  # the second one is no coincidence
+                        raise
+                    has_lost_leader = True
+                elif not may_ask_another(error):
+                    raise
+                self._check_time_left(error, connection.address, members, begun)
+                search.census.tell_members(members)  # the lost node may be the only one that was named
             else:
                 self._joined(connection.address, search)
                 return connection
@@ -294,6 +306,16 @@ class Link:
             goes_on = self.kind.may(KEEPS_TRANSACTIONS)
             connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self._has_lock, goes_on, members)
 
+    def _check_successor(self, leader: str, members: list[ServerInfo]) -> None:
+        """Raise Refused for a lone first node without our tables. It starts a new cluster if it has lost its data."""
+        known = self.cluster.members
+        if not known or distinctive(keys(members)):
+            return
+        if self._database is None or not has_tables(self._database, leader, self.network):
+            lack = f"It has no tables in {self._database!r}, so it may have lost its data. " if self._database else ""
+            advice = f"{lack}No statement was sent to it. {go_to(leader)}"
+            raise Refused(another_cluster(leader, known, members), advice=advice)
+
     def _open_if_allowed(self, connection: Connection, members: list[ServerInfo]) -> None:
         self.is_bare = not self._may_open(connection.address, members)
         if self.is_bare and self._database is not None:
@@ -304,29 +326,21 @@ class Link:
             self.delay = min(clock.monotonic() - begun, _MAX_NETWORK_DELAY_SECONDS)
             self._restore_settings(connection)
 
-    def _check_may_search_again(
-        self, error: OperationalError, node: str, members: list[ServerInfo], is_identified: bool, begun: float
-    ) -> None:
-        """Raise an error if our requests may have crashed the leader, and would crash the next; or if time is up."""
-        if isinstance(error, ConnectionLost) and not may_ask_another(error):
-            raise suspected("a PRAGMA that each connection gets", error) from None
-        is_silent = isinstance(error.__cause__, NoAnswer)
-        died_of_opening = isinstance(error, NodeUnreachable) and is_identified and not is_silent  # see `_open`
-        if died_of_opening or not may_ask_another(error):
-            raise error
+    def _check_time_left(self, error: OperationalError, node: str, members: list[ServerInfo], begun: float) -> None:
+        """Raise NoLeader if there is no time to search again after this error."""
         if clock.monotonic() - begun >= self.limits.wait:
-            is_stuck = is_silent and not isinstance(error.__cause__, ConnectionDropped)
+            is_stuck = isinstance(error.__cause__, NoAnswer) and not isinstance(error.__cause__, ConnectionDropped)
             advice = None
             if is_stuck:
                 cure = f"restart {node}" if self.kind.may(KEEPS_TRANSACTIONS) else how_to_restart(node, members)
                 advice = f"If the node is only slow, raise --timeout. If it is stuck, {cure}."
-            raise NoLeader(f"{node} leads, but cannot be used: {error.message}", advice=advice) from None
+            raise NoLeader(f"{node} leads, but cannot be used: {error.reason}", advice=advice) from None
 
     def _joined(self, address: str, search: Search) -> None:
         """Take note of the cluster whose leader this search has just reached."""
         cluster, members = self.cluster, search.members
         if search.census.has_moved and cluster.members:
-            self.listener.caveat(going_on_with(address, cluster.members, members))
+            self.listener.danger(going_on_with(address, cluster.members, members))
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, clock.monotonic()
         if same_cluster(cluster.listed_members, members):
@@ -409,8 +423,7 @@ def _ending_with(leader: str, addresses: Sequence[str]) -> list[str]:
 
 
 def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:
-    """Open the database, and send the questions along. If the node dies, do not try another one: opening it may be what
-    kills them.
+    """Open the database, and send the questions along.
 
     Also disable cache spilling, which loses data in a new database: servers cannot read back what the first transaction
     spilled from its 2 MB of cache. Seen on 1.11: error 522, "disk I/O error", at the CREATE INDEX after the 30,000
@@ -426,9 +439,16 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
             pass
     except ConnectionDropped as error:
         raise NodeUnreachable(error.message, node=error.node) from error
-    except ConnectionLost as error:
-        raise NodeUnreachable(
-            f"{connection.address}, which leads, closed the connection when the database {database[:40]!r} was opened",
-            node=error.node,
-            advice="It may have crashed because of that, so no other node was tried. Check its log, then try again.",
-        ) from None
+    except (ConnectionLost, NodeUnreachable) as error:
+        if isinstance(error.__cause__, NoAnswer):
+            raise
+        raise _died_while_opening(connection.address, database) from None
+
+
+def _died_while_opening(node: str, database: str) -> NodeUnreachable:
+    danger = danger_of_name(database)
+    advice = "It may have crashed because of that. Check its log, then try again."
+    if danger:
+        advice = f"No other node was tried, because of that name: {danger}."
+    message = f"{node} closed the connection when the database {database[:40]!r} was opened"
+    return NodeUnreachable(message, node=node, advice=advice).amended(may_have_crashed=True, was_routine=not danger)

@@ -11,6 +11,7 @@ from ...sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens
 from ...wire.values import Params
+from ..node.crashes import suspecting
 
 _CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
 
@@ -62,8 +63,9 @@ class Cascades:
             # The parent's columns stand on the left, so that their collation counts.
             sql = f"SELECT 1 FROM (SELECT {referred} FROM {rows}) WHERE ({referred}) IN ({children}) LIMIT 1"
             try:
-                if self._query(with_clause + sql, params):
-                    reached.add(key.table)
+                with suspecting("a request that prepares the statement"):
+                    if self._query(with_clause + sql, params):
+                        reached.add(key.table)
             except ProgrammingError:  # the table is missing, or the statement is wrong; the server will say so
                 continue
         return sorted(reached)

@@ -113,7 +113,7 @@ class RetryRule:
         had_changes: bool,
     ) -> None:
         """The statement has failed on this connection."""
-        if statement.control or not connection.closed:
+        if statement.control or error.was_routine or not connection.closed:
             return
         self._note_lost_changes(had_changes)
         values = params if isinstance(params, (list, tuple)) else ()

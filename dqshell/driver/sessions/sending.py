@@ -16,7 +16,16 @@ from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ...errors import Busy, ConnectionLost, NotSupportedError, ProgrammingError, RowsExpected, RowsYielded
+from ...errors import (
+    Busy,
+    ConnectionLost,
+    DatabaseError,
+    NotSent,
+    NotSupportedError,
+    ProgrammingError,
+    RowsExpected,
+    RowsYielded,
+)
 from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
@@ -26,7 +35,7 @@ from ...wire import messages
 from ...wire.rows import Rows
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
 from ..node.connection import Connection, Unsent
-from ..node.crashes import may_ask_another, suspected
+from ..node.crashes import died_in_routine, may_ask_another, suspected
 from ..node.cut_results import safe_to_send_ahead
 from ..quirks.refusals import check_statement, holds_anyway, spills
 from ..quirks.releases import COUNTS_IN_A_BYTE, KEEPS_LOCK_AFTER_FAIL, needs_cleanup
@@ -99,6 +108,7 @@ class Sender:
         is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
         self._is_checked = not (state.unsafe or is_ordinary)
         self._has_values_in_text = False
+        self._has_lost_leader = False  # during a routine request before the statement
         self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
         self.begun = clock.monotonic()
@@ -166,13 +176,24 @@ class Sender:
             self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
         with Unsent(connection):
             self._keeper.idle.resume(connection, self.statement)
-            self._refuse_harm(connection)
             try:
+                self._refuse_harm(connection)
                 return self._prepare_database(connection, params)
-            except ConnectionLost as error:
-                if may_ask_another(error):
-                    raise
-                raise suspected("a request that prepares the statement", error) from None
+            except DatabaseError as error:
+                self._check_lost_leader(error, connection)
+                raise
+
+    def _check_lost_leader(self, error: DatabaseError, connection: Connection) -> None:
+        """If a leader has died during the preparations, raise NotSent, which is retried. But not for a second one."""
+        if isinstance(error, ConnectionLost) and not may_ask_another(error):
+            error = suspected("a request that prepares the statement", error, is_routine=True)
+        if isinstance(error, NotSent) or not died_in_routine(error):
+            return
+        connection.close()  # the request may have used another one
+        if self._has_lost_leader:
+            raise error from None
+        self._has_lost_leader = True
+        raise NotSent(error.reason, node=error.node).amended(was_routine=True) from None
 
     def _refuse_harm(self, connection: Connection) -> None:
         state, statement = self._state, self.statement

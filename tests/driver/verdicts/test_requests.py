@@ -39,11 +39,11 @@ def test_a_write_is_run_on_the_next_connection_if_only_our_question_before_it_fa
     assert sim.count(TEMP) == 1
 
 
-def test_a_write_is_not_applied_if_our_question_before_it_crashes_the_node(sim):
+def test_a_write_is_not_applied_if_our_question_before_it_crashes_two_nodes(sim):
     session = sim.session()
-    sim.fail("temp_store", CRASH)
+    sim.fail("temp_store", CRASH, CRASH)
     error = failure(session, TEMP)
-    assert (type(error), sim.count("temp_store"), sim.count(TEMP)) == (errors.ReadCutOff, 1, 0)
+    assert (type(error), sim.count("temp_store"), sim.count(TEMP)) == (errors.ReadCutOff, 2, 0)
 
 
 @pytest.mark.parametrize(
