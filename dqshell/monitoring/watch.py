@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from copy import copy
 from math import inf
 from textwrap import wrap
@@ -18,7 +18,8 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.observer import Observer
 from ..cluster.status.target import Target
 from ..driver import VOTER, Listener
-from ..driver.routing.cluster_identity import going_on_with, same_cluster
+from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
+from ..driver.routing.witness import Witness
 from ..output.console import Console, safe
 from ..system import clock
 from ..system.deadline import Deadline
@@ -69,6 +70,7 @@ def watch(context: Context, interval: float, command: str | None, cluster: str) 
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
         watcher = _Watcher(stack.enter_context(reusing_connections(target, lifetime=inf)), console, notice)
+        stack.enter_context(closing(watcher))
         picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
         screen = None
         if is_screen:
@@ -99,13 +101,14 @@ class _Watcher:
     def __init__(self, target: Target, console: Listener, notice: Callable[[str], object]) -> None:
         self._target = copy(target)
         self._target.cluster = target.cluster.copy(same_cluster_only=False)  # a prompt's session must not move with it
+        self._target.cluster.witness = None  # that one belongs to the session
         self._console = console
         self._notice = notice
         self._observer = Observer(self._target, console, with_releases=True)  # asked once for a connection
 
     def glance(self, seconds: float) -> View:
         cluster = self._target.cluster
-        seconds = self._target.network.brief(seconds)
+        seconds = self._target.network.for_watching(seconds)
         view = self._observer.glance(seconds)
         before = cluster.members  # it has followed the members, unless the view is that of a successor
         # After a recovery, a first node that was kept alone looks like a new cluster. A watch must outlast that.
@@ -116,7 +119,23 @@ class _Watcher:
         if before and leader is not None and view.leader_is_confirmed and not same_cluster(before, leader.members):
             self._notice(going_on_with(leader.address, before, leader.members))
             cluster.follow(leader.members)
+        self._keep_witness(view)
         return view
+
+    def _keep_witness(self, view: View) -> None:
+        """Stay connected to the first node. Removed nodes that still run would otherwise pass for the cluster."""
+        cluster = self._target.cluster
+        first = next((member.address for member in cluster.members if member.id in FIRST_IDS), "")
+        if cluster.witness is not None and (cluster.witness.address != first or cluster.witness.is_lost):
+            self.close()
+        if cluster.witness is None and any(node.address == first and node.is_online for node in view.nodes):
+            cluster.witness = Witness(first, cluster.members, self._target.network)
+
+    def close(self) -> None:
+        cluster = self._target.cluster
+        if cluster.witness is not None:
+            cluster.witness.close()
+            cluster.witness = None
 
 
 class _Examiner:
@@ -135,7 +154,7 @@ class _Examiner:
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed
         if self._gathered is None or state != self._gathered_for or self._expiry.has_passed:
-            self._gathered = gather(self._context, view, Scope(timeout=network.brief(STEP_TIMEOUT_SECONDS)))
+            self._gathered = gather(self._context, view, Scope(timeout=network.for_watching(STEP_TIMEOUT_SECONDS)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
         return Examination(self._context, view, self._gathered, leaderless=leaderless, is_brief=True)

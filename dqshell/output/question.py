@@ -8,10 +8,10 @@ from contextlib import nullcontext
 from ..cluster.planning.approval import Approval, check_same_cluster
 from ..cluster.planning.policy import Policy
 from ..cluster.planning.second_look import look_after_answer, noticing_a_rebuild
-from ..cluster.status.lookup import look_at_all
+from ..cluster.status.lookup import look_at_answering
 from ..cluster.status.node import View
 from ..cluster.status.target import Target
-from ..driver import Listener, Session
+from ..driver import Session
 from .console import Console
 
 
@@ -47,8 +47,8 @@ def confirm_for_database(question: str, console: Console, session: Session) -> N
         console.confirm(question)
         return
     target = Target.of(session)
-    before = look_at_all(Listener(), target, needs_members=False)
+    before = look_at_answering(target)
     with noticing_a_rebuild(before, target.network):
         console.confirm(question)
-    if now := look_at_all(Listener(), target, needs_members=False).members():
+    if now := look_at_answering(target).members():
         check_same_cluster(before.members(), now)

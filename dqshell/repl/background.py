@@ -71,7 +71,7 @@ class Background:
             begun = clock.monotonic()
             session = self.interpreter.session
             usual = session.network
-            network = Network(usual.brief(_STEP_TIMEOUT_SECONDS), usual.dial, usual.transport)
+            network = Network(usual.for_watching(_STEP_TIMEOUT_SECONDS), usual.dial, usual.transport)
             network.remembered = usual.remembered
             network.application = usual.application
             view = probe.look(session.addresses, network, cluster=session.cluster)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..driver import Session
 from ..driver.quirks.releases import CRASHES_ON_DUMP
 from ..driver.quirks.shrinking import SHAPE, Shape
-from ..driver.routing.member_releases import members_that_may
+from ..driver.routing.member_releases import WARNING_PROBE_SECONDS, members_that_may
 from ..output.console import Console
 from ..sqltext.statement import Statement
 from .reading import ask_aside
@@ -15,7 +15,8 @@ def warn_of_copies(statement: Statement, session: Session, console: Console) -> 
     """Call it after a VACUUM, or PRAGMA auto_vacuum."""
     is_question = statement.pragma is not None and statement.pragma[1] is None
     if is_question or not (
-        session.kind.may(CRASHES_ON_DUMP) or members_that_may(CRASHES_ON_DUMP, session.members, session.network)
+        session.kind.may(CRASHES_ON_DUMP)
+        or members_that_may(CRASHES_ON_DUMP, session.members, session.network, WARNING_PROBE_SECONDS)
     ):
         return
     for shape in map(Shape.from_row, ask_aside(session, SHAPE)):

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import json
+import threading
 
 import pytest
 
+from dqshell.cluster.status.target import Target
+from dqshell.driver import Listener, Network
 from dqshell.errors import NodeUnreachable
+from dqshell.monitoring.watch import _Watcher
 from dqshell.wire import messages
 from tests.driver import simulated
 from tests.driver.simulated import BUSY, CRASH, LEADERSHIP_LOST, N1, N2, N3, NEWEST, NOT_LEADER, OLDEST, STUCK
@@ -81,3 +85,55 @@ def test_a_timeout_that_was_given_is_not_cut(on_sim, sim, monkeypatch):
     monkeypatch.setattr(simulated._Stream, "_serve", slowly)
     done = on_sim("leader", "--timeout", "4", "--wait", "0")
     assert done.code == 0, done.stderr
+
+
+@pytest.fixture
+def frozen_n3(on_sim, sim, monkeypatch):
+    """Whoever connects to N3 in a thread waits for all of the timeout, while the time passes for the others."""
+    is_over = threading.Event()
+
+    def dial(address, deadline):
+        if address != N3:
+            return sim.network.dial(address, deadline)
+        sim.clock.background.add(threading.current_thread())
+        while sim.clock.monotonic() < deadline and not is_over.wait(0.001):
+            pass
+        raise NodeUnreachable("cannot connect: timed out", node=address)
+
+    monkeypatch.setattr("dqshell.driver.routing.network.dial", dial)
+    yield
+    is_over.set()
+
+
+@pytest.mark.usefixtures("frozen_n3")
+@pytest.mark.parametrize(
+    ("words", "waits"),
+    [
+        (["leader"], False),
+        (["leader", "--fresh"], False),
+        (["db", ".cluster"], False),
+        (["new", "CREATE TABLE t (a)"], False),
+        (["nodes"], True),
+    ],
+    ids=str,
+)
+def test_only_a_command_that_needs_a_frozen_node_waits_for_it(on_sim, sim, words, waits):
+    sim.kind, sim.leader = NEWEST, N3
+    sim.depose()
+    done = on_sim(*words, "--timeout", "30", DQSHELL_CREATE="")
+    assert (done.code, sim.clock.elapsed >= 20) == (0, waits), done.stderr
+
+
+@pytest.mark.parametrize(("silence", "is_online"), [(3, True), (20, False)])
+def test_a_watch_with_a_long_timeout_bears_a_slow_node_and_shows_a_silent_one(sim, silence, is_online):
+    def dial(address, deadline):
+        stream = sim.network.dial(address, deadline)
+        stream._coming.append(silence)
+        return stream
+
+    sim.members = sim.members[:1]
+    network = Network(30.0, dial)
+    network.is_timeout_given = True
+    [node] = _Watcher(Target([N1], network), Listener(), print).glance(1.0).nodes
+    sim.clock.finish_threads()
+    assert node.is_online is is_online

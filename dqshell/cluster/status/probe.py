@@ -34,6 +34,7 @@ Silence = dict[str, tuple[Error, "Question"]]
 WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
 
 _SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
+_ASK_AGAIN_SECONDS = 1.0
 
 
 class Question:
@@ -169,6 +170,7 @@ class _Round:
         self._wait_rule = wait_rule
         self._nodes: dict[str, Node | None] = {}  # in the order in which they were asked; None: no answer so far
         self._pending: dict[str, Question] = {}
+        self._asked_again: set[str] = set()  # nodes whose next answer is welcome, but not awaited
         self._done = Inbox()
         self._deadline: Deadline | None = None  # None until the wait rule is satisfied
 
@@ -202,13 +204,26 @@ class _Round:
         for address in addresses:
             self._ask(address)
         while self._pending and not self._is_over():
-            question = self._done.take(self._time_left())
+            question = self._next_answer()
             while question is not None:  # the wait rule is to see all answers that have arrived
                 self._note_answer(question)
                 question = self._done.take()
         for question in self._pending.values():
             self._give_up_on(question)
         self._pending = {}
+
+    def _next_answer(self) -> Question | None:
+        """Wait for an answer. A timeout of the user may outlast an election, after which the silent node is not needed.
+
+        So while the answers do not suffice, the other nodes are asked again.
+        """
+        asks_again = self._network.is_timeout_given and self._deadline is None
+        question: Question | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
+        if question is None and asks_again:
+            for address in {node.address for node in self._heard if node.is_online} - self._asked_again:
+                self._asked_again.add(address)
+                Question(address, self._network, self._timeout, self._done, self._with_releases)
+        return question
 
     def _ask(self, address: str) -> None:
         if address in self._nodes:
@@ -234,7 +249,8 @@ class _Round:
 
     def _note_answer(self, question: Question) -> None:
         node = question.node
-        del self._pending[node.address]
+        self._pending.pop(node.address, None)
+        self._asked_again.discard(node.address)
         self._nodes[node.address] = node
         if node.error is not None and (question.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
             self._silence[node.address] = node.error, question

@@ -13,8 +13,9 @@ from collections.abc import Sequence
 
 from ...errors import EndangersServer, Error
 from ...sqltext.statement import Statement
+from ...system.deadline import Deadline
 from ...system.log import Logger
-from ...system.threads import ask_all
+from ...system.threads import Inbox
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
@@ -25,7 +26,7 @@ from .network import Listener, Network
 _log = Logger(__name__)
 
 _MAX_NAMED_MEMBERS = 3
-_WARNING_PROBE_SECONDS = 1.0  # seconds for members to answer, if silence only leads to a warning
+WARNING_PROBE_SECONDS = 1.0  # for the other members once one has answered, if silence only leads to a warning
 
 
 def members_that_may(
@@ -39,7 +40,10 @@ def members_that_may(
 
 
 def _ask(members: Sequence[ServerInfo], network: Network, seconds: float | None = None) -> dict[str, Releases | None]:
-    """The kind of each member by its address; None if it does not answer."""
+    """The kind of each member by its address; None if it does not answer.
+
+    With `seconds`, the others get only that much longer than the quickest, whose answer shows how slow the link is.
+    """
 
     def ask(address: str) -> tuple[str, Releases | None]:
         try:
@@ -49,7 +53,16 @@ def _ask(members: Sequence[ServerInfo], network: Network, seconds: float | None 
             return address, None
 
     addresses = [member.address for member in members]
-    kinds = dict(ask_all(ask, addresses, seconds or network.timeout))
+    answers = Inbox()
+    for address in addresses:
+        answers.ask(ask, address)
+    kinds: dict[str, Releases | None] = {}
+    deadline = Deadline(network.timeout)
+    while len(kinds) < len(set(addresses)) and (answer := answers.take(deadline.left)):
+        address, kind = answer
+        kinds[address] = kind
+        if seconds and kind is not None:
+            deadline = Deadline(min(seconds, deadline.left))
     return {address: kinds.get(address) for address in addresses}
 
 
@@ -69,7 +82,7 @@ def risk_of_another_database(leader: Releases, members: Sequence[ServerInfo], ne
         return SEVERAL_DATABASES
     if len(members) == 1:
         return ""
-    who = members_that_may(MIXES_DATABASES, members, network, network.brief(_WARNING_PROBE_SECONDS))
+    who = members_that_may(MIXES_DATABASES, members, network, WARNING_PROBE_SECONDS)
     return f"{MIXING}, and {who}" if who else ""
 
 

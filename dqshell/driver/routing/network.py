@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 
+_MAX_UNSHOWN_SILENCE_SECONDS = 5.0
+
 
 class Network:
     """The way to the nodes of a cluster. It connects through `dial`: plain TCP and unix sockets, or a `transport`."""
@@ -50,6 +52,10 @@ class Network:
     def brief(self, seconds: float) -> float:
         """The timeout for a step that should take only so many seconds. One that the user has given is never cut."""
         return self.timeout if self.is_timeout_given else min(self.timeout, seconds)
+
+    def for_watching(self, seconds: float) -> float:
+        """As `brief`, for a live display. It must show a silent node, however long the user would wait for one."""
+        return min(self.brief(seconds), _MAX_UNSHOWN_SILENCE_SECONDS)
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""

@@ -1,7 +1,7 @@
-"""Recognize the first node of a cluster of two when the other member has been removed.
+"""Recognize the first node of a cluster when all other members have been removed.
 
 Its list of members is then that of any new cluster at its address. But a connection that was opened earlier can only
-lead to the same process. So a session on the other member keeps such a connection open.
+lead to the same process. So a watch keeps such a connection open, and so does a session on the only other member.
 """
 
 from __future__ import annotations

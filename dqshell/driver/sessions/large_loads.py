@@ -162,16 +162,18 @@ class Load:
         So one or two voters, which never tolerate a failure, only have to be there again.
         """
         named: dict[str, str] = {}
-        leader, members = None, self._link.members
+        leader, voters = None, _voters(self._link.members)
+        missing = voters
         for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, self._answer_seconds):
             named[address] = its_leader
             # The application may have given the vote to another node by now.
             if its_leader == address and same_cluster(self._link.members, its_members):
-                leader, members = address, its_members
-        voters = [member.address for member in members if member.role == VOTER]
-        missing = [address for address in voters if named.get(address, "") != leader]
-        after_a_failure = len(voters) - len(missing) - 1
-        return [] if 2 * after_a_failure > len(voters) else missing
+                leader, voters = address, _voters(its_members)
+            missing = [voter for voter in voters if named.get(voter, "") != leader]
+            after_a_failure = len(voters) - len(missing) - 1
+            if not missing or 2 * after_a_failure > len(voters):
+                return []  # without waiting for the others
+        return missing
 
     @property
     def _answer_seconds(self) -> float:
@@ -183,3 +185,7 @@ class Load:
                 return address, connection.leader().address, connection.cluster()
         except DatabaseError:
             return address, "", []
+
+
+def _voters(members: list[ServerInfo]) -> list[str]:
+    return [member.address for member in members if member.role == VOTER]

@@ -19,7 +19,7 @@ from dqshell.monitoring.watch import _Watcher
 from dqshell.system import interrupts
 from tests.driver.landscape import Landscape, address, members
 from tests.driver.nodes import wait_until
-from tests.driver.simulated import Told, held_up
+from tests.driver.simulated import NEWEST, OLDEST, Told, held_up
 from tests.facts import Facts
 
 INSERT = "INSERT INTO t VALUES (random())"
@@ -249,6 +249,48 @@ def test_a_session_goes_on_with_its_first_node_alone_at_a_named_address(land, ou
         assert view_of(Target.of(session)).leader.address == address("a")
         session.run(INSERT)
     assert (told.notices[0], len(land.ours.rows)) == (Facts(address("a"), "the members were"), 2)
+
+
+@pytest.mark.parametrize("kind", [OLDEST, NEWEST], ids=str)
+@pytest.mark.parametrize(("ours", "is_strict"), [("A b c", False), ("1a 2b 3c", False), ("A b", True)])
+def test_but_not_if_its_database_has_no_tables_there(land, ours, is_strict, kind):
+    land.decoy.kind = kind
+    land.decoy.sqlite.execute("DROP TABLE t")
+    land.run(ours, "a")
+    with session_on(land, "ab", same_cluster_only=is_strict) as session:
+        session.run(INSERT)
+        land.kill("abc")
+        land.run(ours.split()[0], "a", is_decoy=True)
+        for _ in range(2):
+            with pytest.raises(Refused, match="ANOTHER cluster"):
+                session.run("CREATE TABLE IF NOT EXISTS t (a)")
+        land.run(ours, "b", at="b")
+        session.run(INSERT)
+    assert (len(land.ours.rows), land.decoy.count("CREATE TABLE")) == (2, 0)
+
+
+def test_the_library_logs_a_warning_when_it_goes_on(land, caplog):
+    land.run("A b c", "a")
+    with session_on(land, "a") as session:
+        session.run(INSERT)
+        land.kill("abc")
+        land.run("A", "a")
+        session.run(INSERT)
+    warnings = [record.getMessage() for record in caplog.records if record.levelname == "WARNING"]
+    assert warnings == [Facts(address("a"), "the members were")]
+
+
+@pytest.mark.parametrize("named", ["a", "b", "abc"])
+@pytest.mark.parametrize("steps", [["A b", "A"], ["A"]], ids=["one by one", "between two looks"])
+@pytest.mark.parametrize("is_emptied", [False, True])
+def test_a_watch_follows_a_shrink_to_the_first_node_while_the_others_run(land, named, steps, is_emptied):
+    land.run("A b c", "a")
+    with closing(_Watcher(Target([address(one) for one in named], land.network), Listener(), print)) as watcher:
+        for listed in steps:
+            watcher.glance(1.0)
+            land.run("A b c", at="bc")
+            land.run(listed, "a", is_decoy=is_emptied and listed == "A")
+        assert [watcher.glance(1.0).leader_is_confirmed for _ in range(3)] == [not is_emptied] * 3
 
 
 def test_a_watch_of_a_cluster_yaml_goes_on_with_its_first_node_alone(land):
