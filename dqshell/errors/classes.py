@@ -197,7 +197,7 @@ class LeaderElsewhere(OperationalError):
     """The leadership was handed to one node, but another one took it, at the address `leader`.
 
     This happens during many writes: the target lacks the newest entries, and loses the election. `gap`: milliseconds
-    without a leader.
+    without a leader; 0 if that was not seen.
     """
 
     advice = "Try again, preferably during fewer writes."

@@ -29,7 +29,7 @@ from ...system.log import Logger
 from ...system.threads import start_thread
 from ...wire.messages import ServerInfo
 from ...wording import readable_size
-from .advice import how_to_restart, how_to_transfer, is_only_voter
+from .advice import KEEP_THE_LEADER, how_to_restart, how_to_transfer, is_only_voter
 from .connection import Connection
 from .limits import SILENCE, Limits
 from .listener import Listener
@@ -238,7 +238,14 @@ class _Rest:
             what = f"the statement was not sent. {node} has not finished a query with which dqshell checks it"
         else:
             what = f"dqlite cannot cancel a query. {node} runs it in the background"
-        return f"{what}, and {danger}. Wait for its end" + (f", or {way_out}" if way_out else "")
+        return f"{what}, and {danger}. Wait for its end" + (f", or {way_out}" if way_out else self._against_a_transfer)
+
+    @property
+    def _against_a_transfer(self) -> str:
+        """A sentence to append, if a transfer would silence the node until the query ends."""
+        if self._is_flowing or self._cleanup.goes_on_when_deposed or is_only_voter(self._cleanup.members):
+            return ""
+        return f". {KEEP_THE_LEADER}"
 
     def recall(self) -> None:
         """Take the work back from the thread, and `finish` it."""
@@ -303,7 +310,7 @@ class _Rest:
                 f"a query was left before its first row, because {why}. {_HARM}. If it never ends, or its result has "
                 "more than 4 KB"
             )
-        _tell(self._listener.warning, f"{problem}, {self._cure}")
+        _tell(self._listener.warning, f"{problem}, {self._cure}{self._against_a_transfer}")
 
     @property
     def _cure(self) -> str:
