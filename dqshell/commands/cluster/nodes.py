@@ -231,7 +231,7 @@ def health(
     try:
         console, target = call.console, call.target
     except ConfigurationError as error:
-        raise local_causes.with_local_causes(error, call) from None
+        raise local_causes.with_local_causes(error, call, directory) from None
 
     request.is_brief = console.on_terminal and not (format or quiet or verbose)
     checked = health_check.check(call, target, request)
