@@ -13,13 +13,11 @@ from time import time
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
 from ..cluster.status.restart_advice import advise_restart
-from ..data_directory.files import Folder
 from ..driver.routing.finding import Finding
 from ..errors import Error, Interrupted
 from ..recovery.data_owner import Owner
 from ..recovery.disk import disk_faults, dropped_files, emptied_files
-from ..recovery.local_directories import likely_directories, names_its_node, owner_at
-from ..recovery.spares import why_left_behind
+from ..recovery.local_directories import likely_directories, names_its_node, owner_at, why_left_behind_at
 from ..system.atomic_file import explained
 from ..system.shell_command import shell_command
 from .context import Context
@@ -113,9 +111,11 @@ def _add_faults(
         findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in emptied_files(directory)]
     findings.warnings += [Finding(f"{subject} {fault}", cure) for fault, cure in dropped_files(directory)]
     # Such a node answers that it is a voter, so the advice for an outage would keep it without a second thought.
-    if node and view.leader is None and (why := why_left_behind(Folder(directory), owner, node.members)):
+    if node and view.leader is None and (why := why_left_behind_at(directory, node.members)):
         step = "Before you recover from it, look for much newer data: on another node, in a backup, or in an archive."
-        findings.warnings.append(Finding(f"{subject} may lack far more than the last changes: {why}", step))
+        findings.warnings.append(
+            Finding(f"the node of this machine may lack far more than the last changes: {why}", step)
+        )
 
 
 def _add_clone(findings: HealthFindings, view: View, node: Node, directory: str) -> None:

@@ -56,7 +56,7 @@ def causes(
     if split := two_clusters(inspection, application.service(place.path), view, ask):
         yield from split
         return
-    if any(one.address in (address, owner.address) and one.is_online for one in view.nodes):
+    if not _answering(view).isdisjoint([address, owner.address]):
         return
     is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
     if address and is_removed:
@@ -69,10 +69,18 @@ def causes(
         *_address_faults(inspection, application, view, address),
         *_file_faults(inspection, application, view, address),
     ]
-    may_answer = inspection.running and not address and any(one.is_online for one in view.nodes)
-    if asked and not (faults or may_answer):
+    if asked and not faults and not _may_answer(inspection, view, address):
         faults.append(_about_the_process(inspection, application, view, address))
     yield from (replace(fault, text=f"{subject} {fault.text}", node=node) for fault in faults)
+
+
+def _answering(view: View) -> set[str]:
+    return {node.address for node in view.nodes if node.is_online}
+
+
+def _may_answer(inspection: Inspection, view: View, address: str) -> bool:
+    """A running node whose files do not name it may be any of those that answer."""
+    return bool(inspection.running and not address and _answering(view))
 
 
 # The texts of the findings below continue a sentence about the node.

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 
 from ..data_directory.files import Folder
 from ..data_directory.names import LOCK
+from ..driver import ServerInfo
 from .data_owner import INFO, Owner, owner_of
+from .spares import why_left_behind
 
 
 def likely_directories(servers: str) -> list[str]:
@@ -25,6 +27,10 @@ def names_its_node(directory: str) -> bool:
 
 def owner_at(directory: str) -> Owner:
     return owner_of(Folder(directory))
+
+
+def why_left_behind_at(directory: str, members: Collection[ServerInfo]) -> str:
+    return why_left_behind(Folder(directory), owner_at(directory), members)
 
 
 def _locked_directories() -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import socket
 import subprocess
 from pathlib import Path
 
@@ -95,3 +96,19 @@ def test_a_nameless_node_is_not_restarted_because_another_is_down(fresh_cluster,
     done = within("health", "-s", ",".join(nodes.addresses), "--directory", str(nodes.nodes[0].home))
     assert done.stdout == Facts(nodes.addresses[2], "does not answer")
     assert "restart" not in done.stdout
+
+
+def test_a_leader_that_only_we_cannot_reach_is_not_restarted(fresh_cluster, monkeypatch):
+    nodes = fresh_cluster(3)
+    servers = "-s", ",".join(nodes.addresses)
+    [leader] = [node for node in nodes.nodes if node.address == within(*servers, "leader").stdout.strip()]
+    resolve = socket.getaddrinfo
+
+    def elsewhere(host, port, *rest, **options):
+        name = host.decode() if isinstance(host, bytes) else host
+        return resolve("127.0.0.2" if f"{name}:{port}" == leader.address else host, port, *rest, **options)
+
+    monkeypatch.setattr("socket.getaddrinfo", elsewhere)
+    monkeypatch.setattr("dqshell.recovery.data_owner._is_locked", lambda _: True)
+    said = within("health", *servers, "--wait", "0", "--directory", str(leader.home)).stdout
+    assert (said, "restart it" in said) == (Facts("keep it running"), False)
