@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from functools import partial
+from itertools import chain
 
 import click
 
@@ -15,6 +16,7 @@ from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
 from ...errors import ExitCode, InterfaceError
 from ...history.lines import lines_of
+from ...history.log import caveats_about
 from ...output.wrapping import with_commands_apart
 from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
@@ -65,6 +67,8 @@ def compare(
             raise InterfaceError(
                 f"{directory[0]} is the data of one node", advice="Add another node's data with a second --directory."
             )
+        for caveat in chain.from_iterable(map(caveats_about, places)):
+            console.caveat(caveat)
         if places:
             comparisons = compare_directories(places, database, console.progress)
         else:
