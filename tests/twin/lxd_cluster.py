@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 _PATIENCE = 120.0  # seconds for each step
+# LXD 6 can end with this if the voters start much later than it does, as they may on a busy machine.
+_FOUND_NO_LEADER = "Failed initializing global database: context deadline exceeded"
 _EMPTY_INSTANCE = {
     "source": {"type": "none"},
     "config": {"security.privileged": "true"},
@@ -67,7 +69,17 @@ class Member:
         wait_for(lambda: self.process.poll() is not None, f"{self.name} does not shut down")
 
     def wait_until_ready(self) -> None:
-        wait_for(lambda: self.ask("GET", "/internal/ready") or True, f"{self.name} does not start")
+        wait_for(self._is_ready, f"{self.name} does not start")
+
+    def _is_ready(self) -> bool:
+        if self.process.poll() is not None:
+            log = self.home.with_suffix(".log").read_text(errors="replace")
+            if _FOUND_NO_LEADER not in log:
+                errors = [line for line in log.splitlines() if "error" in line.lower()]
+                raise Damage(f"it has ended: {' '.join(errors[-2:])}")
+            self.start()  # as systemd does
+        self.ask("GET", "/internal/ready")
+        return True
 
     def ask(self, method: str, path: str, body: object = None) -> Any:
         """Make a request of the API. Raises Damage."""
