@@ -664,6 +664,7 @@ def test_a_peer_whom_the_kernel_gives_up_is_lost_at_once(peer: Peer, monkeypatch
         raise OSError(errno.ETIMEDOUT, "Connection timed out")
 
     monkeypatch.setattr(Stream, "receive_into", receive_into)
+    monkeypatch.setattr(Stream, "has_peer", False)
     peer.connection.reply_timeout = lambda _: 60.0
     with pytest.raises(ConnectionLost, match="connection timed out"):
         peer.connection.exec("INSERT")
