@@ -8,12 +8,16 @@ from typing import Any
 
 from ..wording import readable_size
 from . import cbor
-from .protobuf import SPECIAL, Decoder, Object, Undecodable, is_known, parse_json, parts
+from .protobuf import SPECIAL, Decoder, Object, Undecodable, encode_field, fields, is_known, parse_json, parts
+from .resources import ObjectKey
 
 MAX_VALUE_BYTES = 8_000_000  # the API server accepts no request of more than 3 MB
 PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
+_STAND_IN_ENDING = encode_field(
+    1000, b"damaged"
+)  # a field of the envelope that the API server does not know, and skips
 _MAX_CACHED_BYTES = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
 
@@ -58,6 +62,8 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
         raise too_large(len(value))
     if not value.startswith(PROTOBUF):
         return Decoded(_decode_json_or_cbor(value))
+    if value.endswith(_STAND_IN_ENDING):
+        raise Undecodable("it was damaged")
     version, kind, body = _envelope(value)
     type = type_name(version, kind)
     if type in SPECIAL:
@@ -111,6 +117,28 @@ def _envelope(value: bytes) -> tuple[str, str, bytes]:
     if not (version and kind and body):
         raise Undecodable("it is cut off")
     return version, kind, body
+
+
+def stand_in(key: ObjectKey, damaged: bytes) -> bytes | None:
+    """Return an object with only a name, for the `old_value` after a damaged value. None if that has lost its type.
+
+    An API server's cache stands still if it cannot decode a deleted object. For us, the stand-in counts as damaged, so
+    that it is never undeleted.
+    """
+    if not damaged.startswith(PROTOBUF):
+        return None
+    try:
+        _, type = next(fields(damaged[len(PROTOBUF) :]), (0, b""))
+        if not isinstance(type, bytes):
+            return None
+        version, kind = (part.decode("utf-8", "replace") for part in parts(type, 1, 2))
+    except Undecodable:
+        return None
+    fits_the_key = (version.rpartition("/")[0], kind) == (key.resource.group, key.resource.kind)
+    if not (fits_the_key and is_known(type_name(version, kind))):
+        return None
+    metadata = encode_field(1, key.name.encode()) + encode_field(3, key.namespace.encode())
+    return PROTOBUF + encode_field(1, type) + encode_field(2, encode_field(1, metadata)) + _STAND_IN_ENDING
 
 
 def _decode_json_or_cbor(value: bytes) -> Object:

@@ -114,6 +114,30 @@ def test_a_damaged_or_encrypted_value_can_be_deleted_but_only_the_encrypted_one_
     }
 
 
+@pytest.mark.parametrize("action", ["delete", "restore without it", "restore with it"])
+def test_a_damaged_value_is_not_copied_into_the_next_row(live: Running, file: File, action: str) -> None:
+    """tests/peers/test_kube_datastore.py shows that an API server accepts what is written instead."""
+    sound = _map("shop/a", v="1")
+    live.put(SHOP)
+    live.write(key_of(sound), encode(sound)[:40])
+    file.put(SHOP, *[sound] * (action == "restore with it"))
+    words = ["delete", "cm", "a", "-n", "shop"] if action == "delete" else ["restore", file.path]
+    assert live.kube(*words, "-y").stderr == ""
+    *_, old_value = live.rows()[-1]
+    assert old_value.startswith(b"k8s\0\n\x0f\n\x02v1\x12\tConfigMap\x12\x0b\n\t\n\x01a\x1a\x04shop")
+    if action == "delete":
+        assert live.kube("undelete", "cm", "a", "-n", "shop", "-y", code=1).stderr == Facts("shop/a", "damaged")
+    assert live.current() == file.current()
+
+
+def test_a_restart_is_advised_if_the_tombstone_may_be_unreadable(live: Running) -> None:
+    of_another_kind = encode(POD)[:40]
+    for value in (b"", b"k8s\0", b"k8s\0\n\x0f", b'{"kind":', of_another_kind, ENCRYPTED):
+        live.write("/registry/secrets/shop/a", value)
+        done = live.kube("delete", "secret", "a", "-n", "shop", "-y", "-q")
+        assert done.stderr == Facts("shop/a", "restart the API server")
+
+
 def test_an_object_comes_back_as_it_was_before_its_deletion_began(live: Running) -> None:
     live.put(SHOP, POD, terminating(POD))
     assert "still being deleted" in live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y", code=7).first

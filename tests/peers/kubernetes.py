@@ -53,8 +53,9 @@ def _last_words(log: Path) -> str:
     return text[crash.start() :][:3000] if crash else text[-3000:]
 
 
-def _etcdctl(url: str, *words: str) -> subprocess.CompletedProcess[bytes]:
-    return subprocess.run([program("etcdctl"), "--endpoints", url, *words], capture_output=True, check=False)
+def _etcdctl(url: str, *words: str, input: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+    command = [program("etcdctl"), "--endpoints", url, *words]
+    return subprocess.run(command, input=input, capture_output=True, check=False)
 
 
 @contextmanager
@@ -68,6 +69,10 @@ def etcd(home: Path) -> Iterator[str]:
         words += [f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"]
         with running(words, home / "log", lambda: _etcdctl(url, "get", "x").returncode == 0):
             yield url
+
+
+def etcd_put(url: str, key: str, value: bytes) -> None:
+    _etcdctl(url, "put", key, input=value).check_returncode()
 
 
 def etcd_keys(url: str) -> dict[str, tuple[int, bytes, int]]:

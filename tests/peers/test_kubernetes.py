@@ -15,13 +15,14 @@ import yaml
 
 from dqshell.driver import Session
 from dqshell.kube.changes import differences
-from dqshell.kube.resources import BUILT_IN
+from dqshell.kube.resources import BUILT_IN, split
+from dqshell.kube.values import PROTOBUF, stand_in
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.facts import Facts
 from tests.kube.conftest import File, file  # noqa: F401
 from tests.kube.table import INSERT, NEW_INDEX, SCHEMA, thing
-from tests.peers.kubernetes import Kubectl, apiserver, etcd, etcd_keys
+from tests.peers.kubernetes import Kubectl, apiserver, etcd, etcd_keys, etcd_put
 
 pytestmark = [pytest.mark.peers, pytest.mark.slow]
 
@@ -36,6 +37,7 @@ class Old:
     keys: dict[str, tuple[int, bytes, int]]
     served: dict[str, Any]
     address: str
+    store: str
 
     def kube(self, *words: str) -> Finished:
         done = within("-s", self.address, "kube", *words)
@@ -75,7 +77,7 @@ def old(tmp_path_factory: pytest.TempPathFactory, launcher: list[str]) -> Iterat
             for key, (revision, value, lease) in keys.items():
                 session.run(INSERT, (revision, key, 1, 0, 0, 0, 3600 if lease else 0, value, None))
             session.run("COMMIT")
-        yield Old(kubectl, keys, served, node.addresses[0])
+        yield Old(kubectl, keys, served, node.addresses[0], store)
 
 
 @pytest.mark.parametrize("form", ["json", "yaml"])
@@ -128,6 +130,18 @@ def test_the_names_of_resources_are_those_of_the_server(old: Old) -> None:
             resource = ours[f"{plural}.{group}".rstrip(".")]
             assert (resource.kind, resource.is_namespaced) == (kind, is_namespaced == "true")
             assert [",".join(resource.aliases)] == (short or [""])
+
+
+def test_the_server_decodes_what_a_tombstone_has_in_place_of_a_damaged_value(old: Old) -> None:
+    samples = {
+        key._replace(namespace="elsewhere", name="cut"): value
+        for name, (_, value, _) in old.keys.items()
+        if (key := split(name)) and key.namespace and value.startswith(PROTOBUF)
+    }
+    for key, value in samples.items():
+        etcd_put(old.store, key.resource.key(key.namespace, key.name), stand_in(key, value[:80]))
+    names = [f"{key.resource.full_name}/cut" for key in samples]
+    assert len(old.kubectl("get", "-n", "elsewhere", "-o", "name", *names).split()) == len(samples) > 20
 
 
 def test_a_new_cluster_takes_the_export_by_the_printed_steps(old: Old, tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from ...errors import Error
 from ...wording import counted
 from ..kine import Kine
 from ..resources import DEFINITIONS, NAMESPACES, ROOT, split
-from ..values import dig
+from ..values import dig, encryption
 from .declared import VOLUMES, lasting
 from .draft import Draft
 
@@ -19,6 +19,8 @@ def deletion(kine: Kine, name: str) -> Draft:
         raise Error(f"{split(name)} not found")
     draft.delete(present)
     key, obj = present.key, present.object
+    if encryption(present.value):
+        draft.advise_restart(f"{key} is encrypted. If kubectl cannot read it, then after the deletion")
     if finalizers := [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]:
         draft.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")
     if key.path == VOLUMES.path:

@@ -6,12 +6,14 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import cached_property
 
+from ...applications.kubernetes import Kubernetes
+from ...applications.services import Service
 from ..catalog import ObjectCatalog
 from ..ending_claims import EndingClaim, ending_claims
 from ..kine import Kine
 from ..protobuf import Object, Undecodable
 from ..resources import SERVICES
-from ..values import Encrypted, decode, dig
+from ..values import Encrypted, decode, dig, encryption, stand_in
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState
 from .editing import Path, without_deletion
 from .references import references_of
@@ -82,9 +84,24 @@ class Draft:
         if present:
             size = step.size + len(present.value)
             step = replace(step, size=size, seen=present.fingerprint(ignored), seen_uid=present.uid, ignored=ignored)
+            if action in (Action.DELETE, Action.REPLACE):
+                self._check_tombstone(present)
         self.steps[state.name] = step
         if action is not Action.DELETE and state.key.path in _REMEMBERED_PATHS:
             self.written[state.name] = state
+
+    def _check_tombstone(self, present: ObjectState) -> None:
+        if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
+            self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
+
+    def advise_restart(self, lead: str) -> None:
+        """An API server that cannot decode a tombstone passes on no changes for a while, and may keep the object."""
+        advice = f"{lead}, restart the API server on each node of the control plane, one at a time"
+        application = self.kine.session.network.application
+        if isinstance(application, Kubernetes):
+            _, api_server = application.control_plane
+            advice += f":\n  {Service.snap(api_server).restart}"
+        self.warnings.append(advice)
 
     def _is_sound(self, state: ObjectState) -> bool:
         """Whether the value may be written. A damaged one would make every list of its resource fail."""

@@ -16,6 +16,7 @@ from ...errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDon
 from ...system import clock
 from ...system.log import Logger
 from ..kine import Kine
+from ..values import stand_in
 from .declared import ObjectState
 from .editing import OWNERS, with_field
 from .order import Group
@@ -35,13 +36,13 @@ _MAX_ATTEMPTS = 20  # for keys that are written again and again between our read
 # The ids of the new rows are consecutive, so the tombstone before a "recreate" gets the highest id plus `place`.
 _INSERT = """
 INSERT INTO kine(name, created, deleted, create_revision, prev_revision, lease, value, old_value)
-WITH wanted(place, kind, seen, lease, name, value) AS (VALUES {})
+WITH wanted(place, kind, seen, lease, stand_in, name, value) AS (VALUES {})
 SELECT wanted.name, kind IN ('create', 'recreate'), kind = 'delete',
     CASE WHEN kind IN ('create', 'recreate') THEN 0 WHEN last.created THEN last.id ELSE last.create_revision END,
     CASE WHEN kind = 'recreate' THEN (SELECT max(id) FROM kine) + place ELSE seen END,
     CASE WHEN kind = 'delete' THEN last.lease ELSE wanted.lease END,
     wanted.value,
-    CASE WHEN kind IN ('change', 'delete') THEN last.value END
+    CASE WHEN kind IN ('change', 'delete') THEN ifnull(stand_in, last.value) END
 FROM wanted LEFT JOIN kine AS last ON last.id = seen
 WHERE NOT EXISTS (
     SELECT 1 FROM wanted AS other WHERE other.seen != (SELECT ifnull(max(id), 0) FROM kine WHERE name = other.name)
@@ -78,6 +79,7 @@ class _Ready(NamedTuple):
     seen: int  # the id that must still be the newest of its key; 0 for none
     rows: list[NewRow]
     fingerprint: bytes  # of the new value
+    stand_in: bytes | None  # for the old value, if that is damaged
 
 
 def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Callable[[str], None]) -> None:
@@ -158,8 +160,9 @@ def _prepare(kine: Kine, batch: Group, written: Written, missing: set[str]) -> l
             _skip(step, written.held_back, missing)
             continue
         row = rows.get(step.name)
+        present = ObjectState.of(row)
         try:
-            new_rows = step.rows(ObjectState.of(row), kine)
+            new_rows = step.rows(present, kine)
         except Conflict:
             _skip(step, written.skipped, missing)
             continue
@@ -168,7 +171,8 @@ def _prepare(kine: Kine, batch: Group, written: Written, missing: set[str]) -> l
             fingerprint = ObjectState(step.name, value).fingerprint(step.ignored)
             if step.defers_owners:
                 new_rows[-1] = new_rows[-1]._replace(value=with_field(value, OWNERS, None))
-            ready.append(_Ready(step, row.id if row else 0, new_rows, fingerprint))
+            old = stand_in(step.key, present.value) if present and not present.object else None
+            ready.append(_Ready(step, row.id if row else 0, new_rows, fingerprint, old))
     return ready
 
 
@@ -183,16 +187,17 @@ def _insert(kine: Kine, ready: Sequence[_Ready], written: Written) -> bool:
     """Write the steps with one statement. Returns whether their keys were still as we had read them."""
     rows: list[str] = []
     params: list[Value] = []
-    for step, seen, new_rows, _ in ready:
+    for step, seen, new_rows, _, old in ready:
+        literal = f"x'{old.hex()}'" if old else "NULL"  # it is short, and parameters are scarce
         for kind, value in new_rows:
-            rows.append(f"({len(rows)}, '{kind}', {seen:d}, {step.lease:d}, ?, ?)")
+            rows.append(f"({len(rows)}, '{kind}', {seen:d}, {step.lease:d}, {literal}, ?, ?)")
             params += [step.name, value]
     result = kine.session.run(_INSERT.format(", ".join(rows)), params)
     if not result.rows_affected:
         _log.info("an object changed after it was read, so a statement of %d steps wrote nothing", len(ready))
         return False
     _log.debug("wrote %d steps with one statement", len(ready))
-    for step, _, _, fingerprint in ready:
+    for step, _, _, fingerprint, _ in ready:
         written.done.append(Done(step, result.last_insert_id or 0, fingerprint))
         written.skipped.pop(step.name, None)  # by an earlier plan
         written.held_back.pop(step.name, None)
