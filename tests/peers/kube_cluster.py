@@ -18,7 +18,7 @@ from tests.peers.kube_node import running_node
 from tests.peers.kubernetes import apiserver, controller_manager, etcd, running
 
 # These need more of etcd's interface than k8s-dqlite has.
-_GATES = "DetectCacheInconsistency=false,ListFromCacheSnapshot=false,SizeBasedListCostEstimate=false"
+GATES = "DetectCacheInconsistency=false,ListFromCacheSnapshot=false,SizeBasedListCostEstimate=false"
 
 
 class Kubernetes:
@@ -37,7 +37,7 @@ class Kubernetes:
         self.home = Path(mkdtemp(prefix="cluster-", dir=self.top))
         enter = self.programs.enter_context
         store = self._start_k8s_dqlite() if shutil.which("k8s-dqlite") else self._start_bridge()
-        self.kubectl = enter(apiserver(self.home / "api", store, f"--feature-gates={_GATES}"))
+        self.kubectl = enter(apiserver(self.home / "api", store, f"--feature-gates={GATES}"))
         enter(controller_manager(self.home / "api", self.kubectl))
         self.node = enter(running_node(self.kubectl, self.disk))
 
