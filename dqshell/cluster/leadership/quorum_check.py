@@ -237,10 +237,10 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
         f"it is not proven that the other voters can commit without {step.node.address}; "
         f"the quorum check failed: {problems or 'somebody else moved the leadership'}"
     )
-    error = Refused(
-        f"not done: {step.failure}",
-        advice=f"{_advice(findings)} Keep {step.node.address} running until that is fixed. --force does it anyway.",
-    )
+    meanwhile = f"Keep {step.node.address} running until that is fixed"
+    if not step.node.answers:
+        meanwhile = f"Start {step.node.address} if it is down"
+    error = Refused(f"not done: {step.failure}", advice=f"{_advice(findings)} {meanwhile}. --force does it anyway.")
     raise _with_leader(error, findings)
 
 

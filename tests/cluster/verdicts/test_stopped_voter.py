@@ -6,6 +6,8 @@ import pytest
 
 from dqshell.cluster.status.node import Node
 from dqshell.driver import SPARE, VOTER
+from dqshell.wire.messages import Failure
+from tests.cluster.approval import worlds
 from tests.cluster.approval.conftest import own_state, simulated
 from tests.cluster.approval.person import answer_yes
 from tests.cluster.verdicts.test_elections import note_transfers
@@ -59,3 +61,17 @@ def test_a_long_transaction_is_waited_for(simulated, stop, option, seconds):
     stop(locked_seconds=seconds)
     talk = answer_yes(simulated, f"remove C {option}")
     assert talk.code == 0, talk
+
+
+@pytest.mark.parametrize(("loses_leader", "code"), [(False, 7), (True, 3)])
+def test_a_failed_quorum_check_says_to_start_the_voter(simulated, stop, monkeypatch, loses_leader, code):
+    def fail(*_):
+        if loses_leader:
+            simulated.sim.depose(1000)
+        return Failure(1, "leadership transfer failed")
+
+    stop(has_database=False)
+    monkeypatch.setattr(worlds._Administered, "_administer", fail)
+    monkeypatch.setattr("dqshell.cluster.leadership.handover._POLL_SECONDS", 0.5)
+    talk = answer_yes(simulated, "remove C")
+    assert (talk.code, talk.said) == (code, Facts("quorum check", "Start <C>"))
