@@ -19,7 +19,7 @@ from dqshell.cluster.readiness.application import wait_until_online
 from dqshell.cluster.status.observer import Observer
 from dqshell.cluster.status.target import Target
 from dqshell.driver import STANDBY, VOTER, Connection, Listener, Network, Session
-from dqshell.errors import Refused
+from dqshell.errors import NodeUnreachable, Refused
 from dqshell.output.console import Console
 from tests.cli.test_rolling_restart import Site, site, states
 from tests.cluster.reboots import restart
@@ -161,6 +161,27 @@ def test_every_handover_lets_a_running_write_end(site, command):
         application.join()
     assert (done.code, len(results)) == (0, 1), done
     assert site.run("leader").stdout.strip() != leader
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("misses", "code"), [(1, 0), (3, 1)])
+def test_a_node_that_misses_the_removal_of_its_marker_is_not_left_drained_silently(site, monkeypatch, misses, code):
+    node = site.follower
+    assert site.run("drain", "--yes", "--no-proof", node).code == 0
+    errors = [NodeUnreachable("no answer", node=node)] * misses
+    set_weight = Connection.weight
+
+    def miss(connection, weight):
+        if errors:
+            raise errors.pop()
+        set_weight(connection, weight)
+
+    monkeypatch.setattr(Connection, "weight", miss)
+    done = site.run("undrain", "--yes", node)
+    assert done.code == code, done
+    if code:
+        assert site.run("undrain", "--yes", node).code == 0
+    assert site.roles_and_weights() == [("voter", 0)] * 3
 
 
 # The tables of LXD on plain nodes. tests/twin and tests/peers have LXD itself.

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ...driver import SPARE, VOTER
-from ...errors import NOTHING_CHANGED, Error
+from ...driver.node.restart_marker import set_weight
+from ...errors import NOTHING_CHANGED, DatabaseError, Error, Interrupted
 from ...system.log import Logger
 from ..membership.administrator import Administrator
 from ..planning import drain_records
@@ -13,10 +14,14 @@ from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
 from ..readiness.application import wait_for_heartbeat, wait_for_voters
 from ..readiness.catch_up import wait_until_caught_up
+from ..status.drain_marker import read_marker
+from ..status.kept_connections import borrow
 from ..status.quorum import Member
 from ..status.survey import wait_until_followed
 
 _log = Logger(__name__)
+
+_MAX_UNMARKING_ATTEMPTS = 3
 
 
 def wait_until_back(admin: Administrator, node: Member) -> None:
@@ -149,7 +154,22 @@ class Undrain:
         if self.is_early:
             drain_records.note_early_undrain(self.node, self.members)
         if self.marker is not None:
-            admin.weigh(self.node, weight)
+            self._remove_marker(admin, weight)
         elif weight and not self.node.weight:
             # A restarted node has the weight 0. Any other was set since, by its program or a person, and stays.
             admin.weigh(self.node, weight)
+
+    def _remove_marker(self, admin: Administrator, weight: int) -> None:
+        """A node that is catching up may miss the request. With the marker, it would hold up all other maintenance."""
+        for _ in range(_MAX_UNMARKING_ATTEMPTS):
+            try:
+                with borrow(admin.target.network, self.node.address, read_marker) as (connection, marker):
+                    if marker in (None, self.marker):  # any other is that of a later drain
+                        set_weight(connection, weight)
+                return
+            except Interrupted:
+                raise
+            except DatabaseError as error:
+                _log.info("%s may have kept its drain marker: %s", self.node.address, error.for_log)
+                wait_until_back(admin, self.node)
+        raise Error(f"{self.node.address} answers only now and then, so it may stay drained", advice="Look at its log.")
