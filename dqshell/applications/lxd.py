@@ -165,8 +165,8 @@ class _Family(Application):
         path = local_db.path_of(files.path) if files.path else f"database/{_LOCAL}"
         command = shell_command("sqlite3", path, "DELETE FROM raft_nodes WHERE address = 1")
         fault = (
-            f"raft_nodes in {_LOCAL} has a row, as `recover` of dqshell up to 0.6.0 left it, so {self.title} takes "
-            "itself for clustered, and may not start"
+            f"the table raft_nodes in {_LOCAL} has a row, as `recover` of dqshell up to 0.6.0 left it, so "
+            f"{self.title} takes itself for clustered, and may not start"
         )
         return fault, f"Stop {self.title}, and run this before you start it again:\n  {command}"
 
@@ -238,8 +238,12 @@ class _Family(Application):
         """`cluster remove` does not find a pending member, so that state is ended first.
 
         Deleting the row instead would leave the member's identity, with which LXD 6 never lets that name join again.
+        But if it has none, `cluster remove` fails.
         """
-        sql = f"UPDATE nodes SET state = 0 WHERE id = {member.row} AND state = {_PENDING_STATE}"
+        where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
+        if not member.certificate:
+            return f"run: {self.dqshell(self.database, f'DELETE FROM nodes {where}')}"
+        sql = f"UPDATE nodes SET state = 0 {where}"
         remove = self.remove_command(member.name, member.address, is_lost=True)
         return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
 

@@ -173,7 +173,7 @@ def test_another_version_of_the_api(scene, addresses, saved, restored, said):
 
 def test_a_newer_lxd_keeps_its_identities_but_was_not_tested(scene, addresses):
     scene.has(lxd("abc", addresses) + AS_IDENTITIES)
-    assert "not tested" in scene.restore(lxd("abc", addresses, "old") + AS_IDENTITIES)
+    assert "keep their present" in scene.restore(lxd("abc", addresses, "old") + AS_IDENTITIES)
     assert scene.rows("SELECT identifier FROM identities WHERE type = 3") == [(f"live {id}",) for id in (1, 2, 3)]
 
 

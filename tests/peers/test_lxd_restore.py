@@ -28,7 +28,7 @@ def members(tmp_path, free_port):
 
 
 def restore(members, file):
-    done = members.dqshell("restore", "-q", "--force", "--yes", str(file), "db.bin")
+    done = members.dqshell("restore", "--timeout=30", "-q", "--force", "--yes", str(file), "db.bin")
     assert (done.code, "\n  systemctl restart lxd" in done.stderr) == (0, True), done
     return done.stderr
 
@@ -53,7 +53,7 @@ def is_trusted(member, pair):
 def test_settings_and_clients_come_back_with_the_advised_restart(members, tmp_path):
     first, client = members.running[1], make(tmp_path, "late")
     lxc(first, "config", "set", f"{SETTING}=12")
-    assert members.dqshell("backup", str(tmp_path / "good.db")).code == 0
+    assert members.dqshell("backup", "--timeout=30", str(tmp_path / "good.db")).code == 0
     lxc(first, "config", "set", f"{SETTING}=99")
     lxc(first, "config", "trust", "add", client[0])
     assert is_trusted(first, client)
@@ -85,7 +85,7 @@ def test_the_printed_command_has_missing_patches_applied_again(members, tmp_path
     lxc(first, "init", "--empty", "c1", "--storage", "local")
     for table in "config", "storage_volumes_config":
         members.sql(f"DELETE FROM {table} WHERE key = 'volatile.uuid'")
-    assert members.dqshell("backup", str(tmp_path / "old.db")).code == 0
+    assert members.dqshell("backup", "--timeout=30", str(tmp_path / "old.db")).code == 0
     commands = [line for line in restore(members, tmp_path / "old.db").splitlines() if "lxd sql local" in line]
     assert len(commands) == (0 if lxd_release().startswith("5.0.") else 1)
     for command in commands:
@@ -98,7 +98,7 @@ def test_the_printed_command_has_missing_patches_applied_again(members, tmp_path
 def test_the_members_of_a_rebuilt_cluster_still_trust_each_other(members, tmp_path):
     members.join(2, members.running[1])
     lxc(members.running[1], "profile", "create", "kept")
-    assert members.dqshell("backup", str(tmp_path / "old.db")).code == 0
+    assert members.dqshell("backup", "--timeout=30", str(tmp_path / "old.db")).code == 0
     members.kill_all()
     members.home = tmp_path / "new"
     members.home.mkdir()

@@ -65,7 +65,7 @@ def print_undo(
 
 def _warn_of_restart(console: Console, undone: Undone, directory: str) -> None:
     application = application_of(undone.tables)
-    if application is None or not any(map(application.caches, {row.table.name for row in undone.rows})):
+    if application is None or not any(map(application.caches, {row.table for row in undone.rows})):
         return
     home = next((home for home in application.directories if f"{home}/" in os.path.realpath(directory)), "")
     restart = replace(application, home=home).how_to_restart_all()
