@@ -58,6 +58,18 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "The archive of a spare stood still in silence, and exited with 0. These tests archive one by accident.",
+        {
+            "a767664": """test_a_quiet_run_does_not_remind_of_keys test_keys_are_kept_only_on_request
+                test_no_file_is_replaced_by_a_bad_one[lxd] test_a_pair_stays_until_both_halves_are_renewed
+                test_a_new_certificate_does_not_join_the_key_that_stays test_a_damaged_page_of_local_db_is_noticed
+                test_the_archive_names_the_application_whose_files_have_gone test_verify_reads_the_saved_files
+                test_a_key_in_a_public_file_is_withheld_and_leaves_an_older_archive
+                test_the_keys_that_a_killed_run_has_left_are_removed""",
+        },
+        sometimes=True,  # `newest` leaves out one of their files, which has not changed
+    ),
+    Difference(
         "Only what people read: the terminal's table of `nodes` called a stopped node a voter that does not lead, and "
         "the question of `transfer` and the notices of `drain` were hard to read.",
         {
