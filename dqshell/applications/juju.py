@@ -137,7 +137,7 @@ class Juju(Application):
 
     def how_to_add(self) -> str:
         add = shell_command("juju", "add-unit", "-m", "controller", "controller")
-        return f"use `juju enable-ha` with Juju 3. With Juju 4, {self.how_to_run(add)}"
+        return f"use `{shell_command('juju', 'enable-ha')}` with Juju 3. With Juju 4, {self.how_to_run(add)}"
 
     def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
         return super().how_to_remove(name or "MACHINE", address, is_lost)  # Juju 3 does not tell the names

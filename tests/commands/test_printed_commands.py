@@ -24,7 +24,7 @@ _AS_TEXT = re.compile(
 )
 # What an application answers with a command that works only on some machines, and the words that name one.
 _BOUND = ("service", "add_command", "remove_command", "restore_command", "recover_command", "restart_watch_command")
-_PLACE = re.compile(r"\b(machine|another member|each node|[Hh]ere|[Tt]here|how_to_run)\b")
+_PLACE = re.compile(r"\b(machine|another member|each member|each node|[Hh]ere|[Tt]here|how_to_run)\b")
 
 # How the texts begin that are no command to paste, and the functions whose callers name the machine.
 ALLOWED: dict[str, str | tuple[str, ...]] = {

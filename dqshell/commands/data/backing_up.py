@@ -62,7 +62,7 @@ class _Content:
         elif application.model_tables[0] in self._tables:
             models = shell_command("dqshell", "models")
             console.reminder(
-                f"the backup has only {database}. The models of {application.title} are not in it",
+                f"the backup has only the database {database!r}. The models of {application.title} are not in it",
                 f"Each model has a database of its own, so back it up by its name. This lists them:\n  {models}",
             )
 
