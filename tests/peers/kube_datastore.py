@@ -30,6 +30,7 @@ class Datastore:
         self.top = top
         self.addresses = [f"127.0.0.{31 + number}:{port}" for number in range(3)]
         self.variables = {"DQSHELL_ROOT": str(top / "0")}
+        self._port = port
         self._pair = make(top, "k8s", "DNS:k8s")
         self._running: dict[int, subprocess.Popen[bytes]] = {}
 
@@ -37,7 +38,7 @@ class Datastore:
         return self.top / f"{number}/var/snap/microk8s/current/var/kubernetes/backend"
 
     def socket(self, number: int) -> str:
-        return f"{self.top}/{number}/kine.sock:12379"
+        return f"{self.top}/{number}/kine.sock:{self._port}"  # as in MicroK8s, the name looks like an address
 
     def add(self, number: int) -> None:
         """Start a node with an empty directory. Node 0 founds the cluster, and the others join it."""

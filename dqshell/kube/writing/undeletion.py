@@ -72,21 +72,17 @@ def undeletion(
     if key.path in CONTAINERS and (former.since or name in compacted):
         _check_readable(former.state)
         if former.since <= complete_after() or former.state.is_terminating:
-            # To cancel a deletion is urgent, and a definition is of use without its objects.
             what = f"compaction has removed a part of what was in {key}"
-            if not is_last or (key.path == NAMESPACES.path and not (present and present.is_terminating)):
+            if not (is_last and _is_useful_in_part(key, present)):
                 raise PartlyThere(what, advice=advice)
             draft.leave_out(f"{what}. {advice}")
     _bring_back(draft, former.state)
-    companions = _companions(kine, source, former)
-    # If the log reaches back to this deletion, those that it lacks were earlier.
-    earlier = set() if name in compacted else compacted.intersection(state.name for state in companions)
-    _bring_back_declared(draft, source, [state for state in companions if state.name not in earlier])
+    earlier = _bring_back_companions(draft, source, former, compacted)
     if present and present.is_terminating:
         _cancel_all(draft, present)
     _bring_back_claims_of_sets(draft, source)
     _bring_back_volumes(draft, source)
-    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *sorted(earlier)])
+    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *earlier])
     draft.warnings += _doubts(draft, name, vanished)
     return draft
 
@@ -105,6 +101,11 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
         words = ["-n", key.namespace] if key.namespace else []
         restore = shell_command("dqshell", "kube", "restore", "FILE", *words, "--dry-run")
         raise Refused(f"{key} exists", advice=f"To get an earlier state of it from a backup: {restore}")
+
+
+def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
+    """To cancel a deletion is urgent, and a definition is of use without its objects."""
+    return container.path != NAMESPACES.path or (present is not None and present.is_terminating)
 
 
 def _check_readable(container: ObjectState) -> None:
@@ -243,6 +244,15 @@ def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
 
 
 # Steps.
+
+
+def _bring_back_companions(draft: Draft, source: Kine, former: _Former, compacted: set[str]) -> list[str]:
+    """Returns the keys that stay deleted. `compacted` has those whose tombstones the log lacks."""
+    companions = _companions(draft.kine, source, former)
+    # If the log reaches back to this deletion, those that it lacks were earlier.
+    earlier = set() if former.state.name in compacted else compacted
+    _bring_back_declared(draft, source, [state for state in companions if state.name not in earlier])
+    return [state.name for state in companions if state.name in earlier]
 
 
 def _bring_back_declared(draft: Draft, source: Kine, formers: list[ObjectState]) -> None:
