@@ -15,9 +15,8 @@ MAX_VALUE_BYTES = 8_000_000  # the API server accepts no request of more than 3 
 PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
-_STAND_IN_ENDING = encode_field(
-    1000, b"damaged"
-)  # a field of the envelope that the API server does not know, and skips
+# A field of the envelope that the API server does not know, and skips.
+_STAND_IN_ENDING = encode_field(1000, b"damaged")
 _MAX_CACHED_BYTES = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
 

@@ -17,6 +17,8 @@ _COMMANDS = (
     "  .",
     "  dqshell ",
     "  lxc ",
+    "  lxd ",
+    "  juju ",
     "  incus ",
     "  microk8s ",
     "  k8s ",

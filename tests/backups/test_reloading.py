@@ -3,6 +3,7 @@
 import pytest
 
 from dqshell.driver import Connection
+from dqshell.output.wrapping import between_words
 from tests.backups.test_members import addresses, lxd, scene  # noqa: F401
 from tests.facts import Facts
 
@@ -50,6 +51,8 @@ def test_only_the_patches_that_the_backup_lacks_are_named(scene, addresses, live
     said = scene.restore(release(addresses, *saved), "--dry-run")
     assert [patch for patch in RESULTS if patch in said] == lacking
     assert ("one-time patches" in said) == (saved[0] < live)
+    commands = [line for line in said.splitlines() if line.startswith("  ")]
+    assert set(commands) <= set(between_words(said, 40).splitlines())
 
 
 def test_incus_gets_no_patches_of_lxd(scene, addresses):

@@ -32,6 +32,8 @@ def test_the_member_that_lxd_has_demoted_is_named_with_its_way_back():
     cluster.nodes[2].application_state = MemberState(Phase.EVACUATED)
     assert line_of_lxd(cluster) == Facts("lxc cluster restore m3")
     cluster.kill(3)
+    assert line_of_lxd(cluster) == Facts("start it", "lxc cluster restore m3")
+    cluster.nodes[2].application_state = MemberState()
     assert line_of_lxd(cluster) == Facts("Start m3")
 
 
@@ -88,6 +90,14 @@ def test_a_wiped_first_node_that_follows_is_found_and_removed_without_a_loss(lau
         assert (health.code, health.stdout) == (6, Facts("2 online", f"{first} would lead alone", "Stop it now"))
         for words in ["drain", third], ["transfer", first], ["remove", third], ["rolling-restart", "--exec", "true"]:
             assert dqshell(*words, "--yes", "--wait", "3").code == 7
+        leader = dqshell("leader").stdout.strip()
+        other = 3 if leader == second else 2
+        sandbox.kill(other)  # now the leader has its majority only with the wiped node
+        for words in ["drain", leader], ["remove", first], ["remove", sandbox.addresses[other - 1]]:
+            refused = dqshell(*words, "--yes", "--wait", "3")
+            assert (refused.code, refused.stderr) == (7, Facts("too few voters")), refused
+        sandbox.start(other)
+        wait_until(lambda: "2 online" in dqshell("health").stdout, "the voter is not back", 40)
         sandbox.kill(1)
         [command] = [line for line in health.stdout.splitlines() if line.startswith("  dqshell")]
         assert within(*shlex.split(command)[1:], "--yes").code == 0

@@ -8,9 +8,11 @@ from dqshell.applications.facts import Heartbeat, Listed, MemberState
 from dqshell.applications.lxd import INCUS
 from dqshell.cluster.status.application_health import judge
 from dqshell.cluster.status.application_members import Membership
+from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.restart_advice import advise_restart
 from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.driver.node.restart_marker import RestartMark
 from tests.cluster.views import Cluster, voters
 from tests.config import machines
 from tests.facts import Facts
@@ -54,6 +56,13 @@ def test_an_absent_member_that_has_lost_its_vote_comes_back_before_a_restart():
     for is_fault_seen in False, True:
         said = advice(cluster, 1, is_fault_seen)
         assert (said, ADVICE in said) == (Facts("n3.invalid:1"), False)
+
+
+def test_one_of_two_voters_is_drained_before_its_restart():
+    cluster = voters(2)
+    cluster.nodes[1].restart_mark = RestartMark.CUT_RESULT
+    before, _, _ = Health(cluster.view, {}, None).problems[-1].rpartition("Restart n2")
+    assert before == Facts("dqshell drain n2.invalid:1")
 
 
 def test_a_cluster_that_never_tolerates_a_failure_is_left_a_way_out():

@@ -172,6 +172,8 @@ class Plan:
     def dangers(self) -> list[str]:
         """Reasons not to carry out the plan, as known now, without duplicates."""
         found: list[str] = []
+        if (self.steps or self.leaves is not None) and _relies_on_replaced(self.before):
+            found.append(f"too few voters count for a quorum, because {_why_no_quorum(self.before)}")
         for step, members in zip(self.steps, self.states, strict=False):
             found += step.dangers(members)
         if self.leaves is not None and Standing(self.before).works and not Standing(self.meanwhile).works:
@@ -362,6 +364,11 @@ def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> l
     if not node.leads or next_leader is None:
         return []
     return [TransferStep(next_leader.id, next_leader.address, node.id)]
+
+
+def _relies_on_replaced(members: Members) -> bool:
+    """A first node that has lost its data may follow the leader, and be all that keeps its majority."""
+    return not Standing(members).works and any(member.replaced and member.role == VOTER for member in members)
 
 
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:

@@ -49,12 +49,12 @@ def how_a_vote_returns(view: View) -> str:
         name = view.names().get(node.address, node.address)
         if application is None:
             return f"Bring {name} back, which does not answer, and make it a voter unless its program does that"
-        if not node.is_online:
+        if not node.is_evacuated:
             return f"Start {name}, which does not answer, so that {application.title} can make it a voter"
-        assert node.application_state is not None
-        step = f"{application.title} gives {name} no vote while it {node.application_state.absence}"
-        if node.application_state.phase is Phase.EVACUATED:
-            step += f". When its maintenance is over, {application.how_to_run(application.restore_command(name))}"
+        step = f"{application.title} gives {name} no vote until its evacuation has ended"
+        if node.application_state and node.application_state.phase is Phase.EVACUATED:
+            start = "" if node.is_online else "start it, "
+            step += f". To end that, {start}{application.how_to_run(application.restore_command(name))}"
         return step
     return ""
 

@@ -333,6 +333,9 @@ def _how_to_restart(node: Node, view: View) -> str:
     standing = answering(view)
     if node.role == VOTER and standing.tolerates == 0 and standing.online < standing.voters:
         steps.append("There is no quorum while it is down, so first bring the other voters back. Only then:")
+    elif node.role == VOTER and standing.voters == 2:
+        drain = shell_command("dqshell", "drain", node.address)
+        steps.append(f"The quorum needs both voters, so first run `{drain}`. Only then:")
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")

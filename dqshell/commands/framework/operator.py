@@ -173,6 +173,8 @@ class Operator(Administrator):
         else:
             role = "the leader" if node.leads else f"a {role_name(node.role)}"
             state = role if node.answers else f"{role} that does not answer"
+            if node.replaced:
+                state = f"{role} that does not count"
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))
