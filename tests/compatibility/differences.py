@@ -58,6 +58,13 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "A restore did not say that LXD, Incus and Juju go on with what they have in memory.",
+        {
+            "a767664": """test_a_restore_undoes_damage_to_the_certificates test_the_same_cluster_gets_exactly_the_file
+                test_juju_takes_only_a_backup_of_its_present_members test_unchanged_members_get_exactly_the_file""",
+        },
+    ),
+    Difference(
         "The archive of a spare stood still in silence, and exited with 0. These tests archive one by accident.",
         {
             "a767664": """test_a_quiet_run_does_not_remind_of_keys test_keys_are_kept_only_on_request

@@ -30,7 +30,10 @@ def about_lone_voter(node: Node, view: View) -> Finding:
     """A member that `would_lead_alone`. Its log only seems to match the leader's, so it never catches up."""
     stop = "Stop it now"
     if not view.majority_answers:
-        stop = "Writes need its vote, so first start the other voters. Then stop it"
+        stop = (
+            "Writes need its vote, so first start the other voters. If they are lost, see "
+            f"`{shell_command('dqshell', 'recover', '--help')}`. Otherwise stop it next"
+        )
     step = (
         f"{stop}, and move its data aside. It can only come back as a new member.{_effect_of_removal(view)} To remove "
         f"it, {_how_to_remove(node, view)}"
