@@ -198,6 +198,10 @@ class Application:
         """The members whom its files in `home` trust, each with a `certificate` or a `fingerprint`. Raises OSError."""
         return [member for member in self.local_members(Folder(self.data_directory(self.home))) if member.certificate]
 
+    def patches_here(self) -> list[str]:
+        """The names of the patches that its files in `home` list as applied; none if they do not tell."""
+        return []
+
     # Its database.
 
     @property

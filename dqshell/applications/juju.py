@@ -98,8 +98,6 @@ class Juju(Application):
         columns = tables["controller_node"]
         has_life = "life_id" in columns
         address = next((name for name in ("dqlite_bind_address", "bind_address") if name in columns), "")
-        if not (address or has_life):
-            return ""
         life = "life_id" if has_life else str(_ALIVE)
         return (
             f"SELECT controller_id, {address or 'NULL'}, dqlite_node_id, {life} FROM controller_node "

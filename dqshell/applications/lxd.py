@@ -326,6 +326,15 @@ class _Lxd(_Family):
         ),
     )
 
+    def patches_here(self) -> list[str]:
+        if not self.home:
+            return []
+        try:
+            rows = local_db.query(local_db.path_of(self.data_directory(self.home)), "SELECT name FROM patches")
+        except OSError:
+            return []
+        return [str(name) for (name,) in rows]
+
     def repeat_patches_command(self, patches: Sequence[Patch]) -> str:
         names = ", ".join(text_literal(patch.name) for patch in patches)
         return f'{tool_command(*self.admin, "sql", "local")} "DELETE FROM patches WHERE name IN ({names})"'

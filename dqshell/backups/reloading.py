@@ -18,15 +18,16 @@ class Reloading:
     application: Application
     is_older: bool = False  # the file is from before the end of an upgrade
     patches: Sequence[Patch] = ()  # those that the members have applied, and that the file lacks
+    is_half_upgraded: bool = False  # the cluster, not the file
 
     @classmethod
     def after_comparing(cls, application: Application, source: SqliteFile, saved: Roster, live: Roster) -> Reloading:
         """`saved` was read from the file `source`, and `live` from the cluster. Raises Error."""
-        is_older = (
-            saved.release < live.release or saved.oldest_release < live.oldest_release or saved.schema < live.schema
-        )
-        applied = [patch for patch in application.patches if live.schema >= patch.since_schema]
-        return cls(application, is_older, [patch for patch in applied if _lacks(source, patch)])
+        is_older = saved.oldest_release < live.oldest_release or saved.schema < live.schema
+        noted = application.patches_here()  # after an earlier restore, the tables no longer tell
+        applied = [patch for patch in application.patches if live.schema >= patch.since_schema or patch.name in noted]
+        lacking = [patch for patch in applied if _lacks(source, patch)]
+        return cls(application, is_older, lacking, is_half_upgraded=live.oldest_release < live.release)
 
     def warnings(self, file: str) -> Iterator[str]:
         """What to do after the restore, in that order."""
@@ -41,14 +42,16 @@ class Reloading:
         if self.patches:
             abilities = " or ".join(patch.needed_to for patch in self.patches)
             yield (
-                f"{file} lacks patches without which this release of {title} cannot {abilities}. Other patches were "
-                "not checked. To have these applied again, run this on each member, between the restore and the "
-                f"restart:\n  {application.repeat_patches_command(self.patches)}"
+                f"{file} lacks patches that newer releases of {title} need to {abilities}. Other patches were not "
+                "checked. Run this on each member between the restore and the restart, also if you go back to the "
+                f"older release:\n  {application.repeat_patches_command(self.patches)}"
             )
-        restart = application.how_to_restart_all(at_once=self.is_older)
+        if self.is_half_upgraded:
+            yield f"an upgrade of {title} is half done, so give all members the same release before you restart them"
+        restart = application.how_to_restart_all(at_once=self.is_older or self.is_half_upgraded or bool(self.patches))
         if application.in_memory:
             yield f"{title} {application.in_memory}. Right after the restore, {restart}"
-        elif self.is_older:
+        elif self.is_older or self.is_half_upgraded:
             yield f"right after the restore, {restart}"
 
 

@@ -208,7 +208,7 @@ def test_microcluster_takes_only_a_backup_of_its_present_members(scene, addresse
     for id, address in enumerate(addresses):
         sql += f"INSERT INTO core_cluster_members VALUES ({id}, 'm{id}', '{address}', 'voter', 'PEM');"
     scene.has(sql)
-    assert scene.restore(sql).count("warning") == 1  # about the restart
+    assert "warning" not in scene.restore(sql)
     for change in "UPDATE core_cluster_members SET certificate = 'old'", "DELETE FROM core_cluster_members":
         said = scene.restore(f"{sql} {change} WHERE id = 1;", code=7)
         assert f"m1 ({addresses[1]})" in said

@@ -71,6 +71,12 @@ def test_a_backup_from_the_middle_of_an_upgrade_counts_as_one_of_the_older_relea
     assert scene.rows("SELECT DISTINCT schema FROM nodes") == [(73,)]
 
 
+def test_a_cluster_in_the_middle_of_an_upgrade_has_applied_no_patches_yet(scene, addresses):
+    scene.has(release(addresses, 73, VOLUMES) + "UPDATE nodes SET schema = 87 WHERE id = 1;")
+    said = scene.restore(release(addresses, 73, VOLUMES), "--dry-run")
+    assert (said, "patch" in said) == (Facts("half done", "same release"), False)
+
+
 def test_controllers_of_juju_without_addresses_are_matched_by_id(scene, addresses):
     with Connection.connect(addresses[0]) as connection:
         ids = [member.id for member in connection.cluster()]

@@ -86,6 +86,7 @@ def test_the_printed_command_has_missing_patches_applied_again(members, tmp_path
     for table in "config", "storage_volumes_config":
         members.sql(f"DELETE FROM {table} WHERE key = 'volatile.uuid'")
     assert members.dqshell("backup", "--timeout=30", str(tmp_path / "old.db")).code == 0
+    members.sql("UPDATE schema SET version = 60")  # as after the restore of an older file, without a restart
     commands = [line for line in restore(members, tmp_path / "old.db").splitlines() if "lxd sql local" in line]
     assert len(commands) == (0 if lxd_release().startswith("5.0.") else 1)
     for command in commands:
