@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from ..applications import Application
 from ..applications.facts import Patch
+from ..cluster.readiness.upgrade import not_upgraded
 from .roster import Roster
 from .sqlite_file import SqliteFile
 
@@ -27,7 +28,7 @@ class Reloading:
         noted = application.patches_here()  # after an earlier restore, the tables no longer tell
         applied = [patch for patch in application.patches if live.schema >= patch.since_schema or patch.name in noted]
         lacking = [patch for patch in applied if _lacks(source, patch)]
-        return cls(application, is_older, lacking, is_half_upgraded=live.oldest_release < live.release)
+        return cls(application, is_older, lacking, is_half_upgraded=bool(not_upgraded(live.members)))
 
     def warnings(self, file: str) -> Iterator[str]:
         """What to do after the restore, in that order."""

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 
-from ...applications.facts import Listed
 from ...driver import Listener
 from ...errors import Cancelled, Error, TimedOut
 from ...system import clock
@@ -14,6 +13,7 @@ from ..status import application_members
 from ..status.node import View
 from ..status.observer import Observer
 from ..status.target import Target
+from .upgrade import not_upgraded
 
 # For some heartbeats, which come every 10 s, or for go-dqlite to adjust the roles, every 30 s.
 APPLICATION_WAIT_SECONDS = 35.0
@@ -64,7 +64,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         waited = observer.countdown.elapsed
         found = application_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
-        if _waits_for_upgrade(found.members):
+        if not_upgraded(found.members):
             problem = f"{application.title} serves no requests on a restarted member until all are upgraded"
         elif offline := [member.name for member in members if member.is_overdue]:
             what = f"{application.title} counts {listed(offline)} as offline"
@@ -89,11 +89,6 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
                 f"not checked: whether {application.title} is back on {listed(list(addresses))}: {problem}"
             )
         return
-
-
-def _waits_for_upgrade(members: Sequence[Listed]) -> bool:
-    versions = [member.version for member in members if not member.is_pending]
-    return any(version != versions[0] for version in versions)
 
 
 def wait_for_voters(target: Target, listener: Listener) -> None:

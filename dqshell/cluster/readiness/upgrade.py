@@ -34,7 +34,7 @@ class Versions:
         if application is not None and application.has_heartbeats:  # the others do not list versions either
             self._title = application.title
             self._members = application_members.recent_members(view, target)
-        self.behind = _behind(self._members)
+        self.behind = not_upgraded(self._members)
 
     def warn_if_half_done(self) -> None:
         """This is never a refusal, because the restart may be the one that upgrades a member."""
@@ -55,7 +55,7 @@ class Versions:
             found = application_members.ask(observer.look_with_leader(), self._target.network)
             if found.tables:  # otherwise the leader has not answered, and what was known still counts
                 members = found.members
-            behind = _behind(members)
+            behind = not_upgraded(members)
             member = next((one for one in behind if one.address == address), None)
             if member is None or self._was_downgraded(member):
                 self._listener.waiting("")
@@ -72,7 +72,8 @@ class Versions:
         return any(one.address == member.address and _release(member) < _release(one) for one in self._members)
 
 
-def _behind(members: Sequence[Listed]) -> list[Listed]:
+def not_upgraded(members: Sequence[Listed]) -> list[Listed]:
+    """The members with an older release than another. One that has not finished joining does not count."""
     joined = [member for member in members if not member.is_pending]
     return [member for member in joined if any(_release(member) < _release(other) for other in joined)]
 

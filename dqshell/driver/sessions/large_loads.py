@@ -18,11 +18,12 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ...system.threads import ask_all
-from ...wire.messages import VOTER, ServerInfo
+from ...wire.messages import ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from ..routing.cluster_identity import same_cluster
+from ..routing.conflicts import voters_in
 from ..routing.link import Link
 
 _log = Logger(__name__)
@@ -162,13 +163,13 @@ class Load:
         So one or two voters, which never tolerate a failure, only have to be there again.
         """
         named: dict[str, str] = {}
-        leader, voters = None, _voters(self._link.members)
+        leader, voters = None, voters_in(self._link.members)
         missing = voters
         for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, self._answer_seconds):
             named[address] = its_leader
             # The application may have given the vote to another node by now.
             if its_leader == address and same_cluster(self._link.members, its_members):
-                leader, voters = address, _voters(its_members)
+                leader, voters = address, voters_in(its_members)
             missing = [voter for voter in voters if named.get(voter, "") != leader]
             after_a_failure = len(voters) - len(missing) - 1
             if not missing or 2 * after_a_failure > len(voters):
@@ -185,7 +186,3 @@ class Load:
                 return address, connection.leader().address, connection.cluster()
         except DatabaseError:
             return address, "", []
-
-
-def _voters(members: list[ServerInfo]) -> list[str]:
-    return [member.address for member in members if member.role == VOTER]
