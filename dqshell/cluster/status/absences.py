@@ -51,7 +51,7 @@ def how_a_vote_returns(view: View) -> str:
             continue
         name = view.names().get(node.address, node.address)
         if application is None:
-            return f"Bring {name} back, which does not answer, and make it a voter unless its program does that"
+            return f"Start {name}, which does not answer. Then make it a voter, unless its program does that"
         if not node.is_evacuated:
             return f"Start {name}, which does not answer, so that {application.title} can make it a voter"
         step = f"{application.title} gives {name} no vote until its evacuation has ended"

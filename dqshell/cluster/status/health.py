@@ -383,7 +383,7 @@ def _about_the_number_of_voters(members: Sequence[Member], view: View) -> Iterat
         others = [member.address for member in members if member.role != VOTER and member.online]
         # Two voters are no better than one.
         advice = f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node"
-        if len(others) < 2 < len(members):
+        if len(others) < 2 and len(members) >= 3:  # there are enough members, but some are away
             advice = how_a_vote_returns(view) or advice
         yield Finding(f"if {voters[0].address} fails, nobody can write: it is the only voter", advice)
 

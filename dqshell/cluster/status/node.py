@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 BLANK = "another node runs at its address, without data"
-ALONE = "it lists itself as the only voter, as a first node does that has lost its data"
+ALONE = "it lists itself as the only voter, so it has probably lost its data"
 
 
 @dataclass(eq=False)

@@ -23,7 +23,8 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     if not _stops_the_cluster(view, node):
         return advice
     members = view.members()
-    could_vote = [one for one in members if one.role == VOTER or len(view.voters) < 3 <= len(members)]
+    lacks_third_voter = len(view.voters) < 3 and len(members) >= 3  # an application may demote an absent member
+    could_vote = [one for one in members if one.role == VOTER or lacks_third_voter]
     others = [one for one in could_vote if node is None or one.id != node.id]
     away = [one.address for one in others if one.drained or not one.online]
     if is_fault_seen and away:
