@@ -15,6 +15,7 @@ from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.node.restart_marker import RestartMark
 from tests.cluster.views import Cluster, voters
 from tests.config import machines
+from tests.driver.simulated import NEWEST, V1_18_2
 from tests.facts import Facts
 
 ADVICE = "Restart it."
@@ -63,6 +64,14 @@ def test_one_of_two_voters_is_drained_before_its_restart():
     cluster.nodes[1].restart_mark = RestartMark.CUT_RESULT
     before, _, _ = Health(cluster.view, {}, None).problems[-1].rpartition("Restart n2")
     assert before == Facts("dqshell drain n2.invalid:1")
+
+
+@pytest.mark.parametrize(("release", "is_drained"), [(NEWEST, True), (V1_18_2, False)])
+def test_a_leader_of_two_is_drained_unless_the_handover_may_crash_it(release, is_drained):
+    cluster = voters(2)
+    cluster.nodes[0].restart_mark, cluster.nodes[0].release = RestartMark.CUT_RESULT, release
+    said = Health(cluster.view, {}, None).problems[-1]
+    assert ("dqshell drain" in said, "transfer" in said) == (is_drained, False)
 
 
 def test_a_cluster_that_never_tolerates_a_failure_is_left_a_way_out():

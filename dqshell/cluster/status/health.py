@@ -328,20 +328,28 @@ def _node_problem(node: Node, view: View, max_latency: float | None, is_brief: b
     return None
 
 
+def _before_a_restart(node: Node, view: View) -> Iterator[str]:
+    """What keeps the cluster working while this node is down."""
+    standing = answering(view)
+    crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
+    if node.role == VOTER and standing.voters == standing.online == 2:
+        if crashes_in_handover:
+            yield "The cluster has only two voters, so it is down during the restart."
+        else:
+            yield f"The quorum needs both voters, so first run `{shell_command('dqshell', 'drain', node.address)}`."
+        return
+    if node.role == VOTER and standing.tolerates == 0 and standing.online < standing.voters:
+        yield "There is no quorum while it is down, so first bring the other voters back, and only then do the rest."
+    if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
+        yield f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`."
+
+
 def _how_to_restart(node: Node, view: View) -> str:
     steps = []
-    standing = answering(view)
-    if node.role == VOTER and standing.tolerates == 0 and standing.online < standing.voters:
-        steps.append("There is no quorum while it is down, so first bring the other voters back. Only then:")
-    elif node.role == VOTER and standing.voters == 2:
-        drain = shell_command("dqshell", "drain", node.address)
-        steps.append(f"The quorum needs both voters, so first run `{drain}`. Only then:")
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
-    may_crash = node.release is not None and node.release.may(KEEPS_TRANSACTIONS)  # if it hands over
-    if node.is_leader and len(view.voters) > 1 and not may_crash:
-        steps.append(f"Run `{shell_command('dqshell', 'transfer', '--away-from', node.address)}`.")
+    steps += _before_a_restart(node, view)
     if sum(bool(other.restart_reason) for other in view.nodes) > 1:
         steps.append("Take only one node down at a time.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
