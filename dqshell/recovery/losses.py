@@ -28,7 +28,7 @@ def describe_losses(
     `left_behind`: why the node of that one gets no changes, if so.
     """
     used = directories[source][1]
-    voters = {member.id for member in used.members if member.role == VOTER}
+    voters = _voters(used)
     whole = {id for id, other in directories.values() if id in voters and _is_whole(other)}
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
@@ -64,6 +64,10 @@ def describe_losses(
         lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")
         lost += _how_to_find_out(source, used, ids)
     return _about_files(source, used) + lost + dropped
+
+
+def _voters(directory: DataDirectory) -> set[int]:
+    return {member.id for member in directory.members if member.role == VOTER}
 
 
 def _about_files(source: str, used: DataDirectory) -> list[str]:
