@@ -20,6 +20,7 @@ class Result(NamedTuple):
     columns  the keys that formats other than JSON show; if there are none, these formats show the text
     text     the lines that are shown without -f; None if the rows are shown then, too
     wraps    the text consists of sentences, which are fitted to a terminal
+    would    only of a dry run: what a real run would do, such as "go ahead"
     """
 
     rows: Sequence[Row]
@@ -27,6 +28,7 @@ class Result(NamedTuple):
     text: Sequence[str] | None = None
     wraps: bool = False
     exit_code: ExitCode = ExitCode.OK
+    would: str = ""
 
     @classmethod
     def table(
@@ -49,7 +51,14 @@ class Result(NamedTuple):
         Of a dry run, `steps` and `after` are what is planned. A state that is not known is None.
         """
         fields.update(changed=bool(steps) and not dry_run, dry_run=dry_run, steps=list(steps))
-        return cls([{**fields, "before": before, "after": after}], list(fields), text)
+        result = cls([{**fields, "before": before, "after": after}], list(fields), text)
+        if not dry_run:
+            return result
+        return result.real_run_would("go ahead" if steps else "have nothing to do")
+
+    def real_run_would(self, outcome: str) -> Result:
+        """Give a dry run another answer, such as "be refused", or "go ahead if the quorum check succeeds"."""
+        return self._replace(would=outcome)
 
     def with_exit_code(self, code: ExitCode) -> Result:
         return self._replace(exit_code=code)
@@ -67,7 +76,17 @@ class Result(NamedTuple):
         if self.text is None or shows_rows:
             keys = list(self.rows[0]) if is_json and self.rows else self.columns
             console.show(keys, [[row[key] for key in keys] for row in self.rows])
-            return
-        write = console.paragraph if self.wraps else console.line
-        for line in self.text:
-            write(line)
+        else:
+            write = console.paragraph if self.wraps else console.line
+            for line in self.text:
+                write(line)
+        if self.would:
+            conclude_dry_run(console, self.would)
+
+
+def conclude_dry_run(console: Console, would: str) -> None:
+    """Give the answer of a dry run. A script gets it only with -v, because it may take any message for a failure."""
+    environment = console.environment
+    is_watched = environment.stdout_is_terminal or environment.stderr_is_terminal
+    tell = console.conclude if is_watched else console.detail
+    tell(f"Nothing was changed. A real run would {would}.")
