@@ -22,8 +22,9 @@ from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
 from ..system.shell_command import GIVEN
+from .fitting import fitted
 from .report import Place, explain, explain_as_json, json_line, shortened, without_keys
-from .wrapping import between_words, fitted
+from .wrapping import between_words
 
 if TYPE_CHECKING:
     from ..driver import Session

@@ -12,7 +12,7 @@ from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
 from dqshell.output.console import Console
 from dqshell.output.progress import ProgressLine
 from dqshell.output.report import explain
-from dqshell.output.wrapping import fitted
+from dqshell.output.fitting import fitted
 from dqshell.render.settings import Settings
 from dqshell.system.environment import Environment
 from tests.clock import Clock

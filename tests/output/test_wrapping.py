@@ -2,13 +2,25 @@
 
 import pytest
 
-from dqshell.output.wrapping import between_words
+from dqshell.output.wrapping import between_words, wrapped
+
+COMMANDS = ["microceph cluster remove node-3 --force", "dqshell inspect '/srv/a`b c/d. Then e'", "DELETE FROM t, u;"]
+WIDTHS = range(12, 90)
 
 
-@pytest.mark.parametrize("command", ["dqshell undrain n1.invalid:1", "sudo dqshell -C lxd health", ".nodes"])
-def test_the_command_at_the_end_of_a_hint_has_a_line_of_its_own(command):
-    assert between_words(f"error: no\nhint: To go on, run: {command}", 80).endswith(f"run:\n  {command}")
+@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize("form", [":\n  {}\nThen wait.", " `{}`. Then `wait`.", " (`{}`)."])
+def test_a_marked_command_stays_whole_and_the_rest_fits(command, form):
+    text = 'hint: There is a stray "`" in it. To go on, run' + form.format(command)
+    for width in WIDTHS:
+        shown = between_words(text, width)
+        assert command in shown and shown.split() == text.split()
+        assert all(len(line) < width for line in shown.splitlines() if command not in line)
 
 
-def test_a_sentence_about_dqshell_is_no_command():
-    assert between_words("hint: Wait: dqshell cannot tell.", 80) == "hint: Wait: dqshell cannot tell."
+def test_nothing_else_is_taken_for_a_command():
+    assert between_words("hint: Run: dqshell is -q here", 20) == "hint: Run: dqshell\n  is -q here"
+
+
+def test_sentences_can_stand_beside_a_label():
+    assert wrapped("run `a b c` now", 14, "next  ", "      ") == ["next  run", "      `a b c`", "      now"]
