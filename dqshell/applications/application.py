@@ -226,6 +226,14 @@ class Application:
         """Whether it notices a change that others make in this table only when it restarts."""
         return any(fnmatchcase(table, pattern) for pattern in self.cached_tables)
 
+    def overlooks_restore_of(self, table: str) -> bool:
+        """The same for new rows in this table for which no trigger has fired."""
+        return self.caches(table)
+
+    def knows_members_by(self, table: str) -> bool:
+        """Whether this table says who its members are, so that old rows in it could lock them out."""
+        return table in self.member_tables
+
     def data_elsewhere(self, tables: Collection[str]) -> str:
         """If its own database has these tables: a sentence saying that most data is outside dqlite, or else ""."""
         return ""

@@ -124,6 +124,9 @@ class Juju(Application):
             owner = "(SELECT name FROM user WHERE user.uuid = model.owner_uuid)"
         return f"SELECT {owner}, name, uuid FROM model ORDER BY 2, 1"
 
+    def overlooks_restore_of(self, table: str) -> bool:
+        return True  # its triggers fill change_log, from which it learns of changes
+
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         if not name:
             return ""

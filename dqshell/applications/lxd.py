@@ -218,6 +218,9 @@ class _Family(Application):
     def add_command(self) -> str:
         return tool_command(self.tool, "cluster", "add", "NAME")
 
+    def knows_members_by(self, table: str) -> bool:
+        return table in self.member_tables and table != "config"  # that one is read only for a setting
+
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         options = ("--force", "--yes") if is_lost else ()
         return tool_command(self.tool, "cluster", "remove", *options, "--", name or "NAME")
