@@ -15,7 +15,7 @@ from ...driver.routing.cluster_cache import Databases, Remembered
 from ...driver.routing.from_settings import application_of, credentials, idle_limit, network_of, select, usable
 from ...driver.routing.lost_locks import LostLocks
 from ...driver.routing.network import SILENCE
-from ...errors import ConfigurationError, InterfaceError, Refused
+from ...errors import Cancelled, ConfigurationError, Error, InterfaceError, Refused
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
 from ...system.environment import Environment
@@ -23,7 +23,7 @@ from ...system.shell_command import GIVEN, shell_command
 from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
-from .result import Result
+from .result import Result, conclude_dry_run
 
 if TYPE_CHECKING:
     from ...cluster.planning.policy import Policy
@@ -79,9 +79,12 @@ class Call:
         self.resources = ExitStack()  # closed when the command ends
         self.journal: Callable[[], Journal] | None = self._journal
         if changes:  # refuse it before its arguments matter
-            given = {name: values[name] for name in ("readonly", "no_readonly")}
-            variables = {_READONLY: environment.variables.get(_READONLY, "")}
-            self._check_readonly(settings.cluster(given, variables, None))
+            self._check_readonly(self._given_readonly())
+
+    def _given_readonly(self) -> ChosenSettings:
+        """The setting read_only as options and variables give it, whichever cluster is selected."""
+        given = {name: self.values[name] for name in ("readonly", "no_readonly")}
+        return settings.cluster(given, {_READONLY: self.environment.variables.get(_READONLY, "")}, None)
 
     def _check_readonly(self, chosen: ChosenSettings) -> None:
         if self.changes and chosen.flag("read_only"):
@@ -114,6 +117,11 @@ class Call:
 
     def show(self, result: Result) -> None:
         """Print a result. A command returns its result instead, unless something must follow it."""
+        if result.would:
+            has_cluster = "chosen" in vars(self)  # `recover` needs none
+            is_read_only = self.readonly if has_cluster else self._given_readonly().flag("read_only")
+            if is_read_only:
+                result = result.real_run_would("be refused, because this session is read-only")
         result.show(self.console, self.has_format)
 
     def tell(self, line: str, wraps: bool = False) -> None:
@@ -128,10 +136,17 @@ class Call:
         else:
             self.console.line(line)
 
-    def end_progress(self) -> None:
-        """Clear the line of progress, if there may be one."""
-        if self.has_console:
-            self.console.progress("")
+    def end_with(self, error: Error | Cancelled) -> None:
+        """Clear the line of progress, and give the answer of a dry run. Another console reports the error."""
+        if not self.has_console:
+            return
+        self.console.progress("")
+        if not self.values.get("dry_run"):
+            return
+        if isinstance(error, Refused):
+            conclude_dry_run(self.console, "be refused as things stand")
+        elif not isinstance(error, InterfaceError | Cancelled):  # after wrong arguments, nothing has run
+            conclude_dry_run(self.console, "fail as things stand")
 
     @cached_property
     def chosen(self) -> ChosenSettings:

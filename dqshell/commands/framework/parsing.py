@@ -179,8 +179,8 @@ class Command(click.Command):
         try:
             with call.resources:
                 result = self.callback(call, *words, **{name: call.values[name] for name in keywords})
-        except (Error, Cancelled):
-            call.end_progress()  # another console reports the error
+        except (Error, Cancelled) as error:
+            call.end_with(error)
             raise
         if isinstance(result, Result):
             call.show(result)
