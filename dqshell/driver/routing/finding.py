@@ -30,12 +30,15 @@ class Finding:
     text  what was seen, without any advice; "" if other findings say it
     step  what would help if this were the only finding. Without a capital, it continues the text after a colon
     node  its address; "" for the cluster
+
+    A short report may leave out a finding that `is_minor`, such as one about an application's defaults.
     """
 
     text: str
     step: str = ""
     node: str = ""
     fact: Fact = Fact.FAULT
+    is_minor: bool = False
 
     def __str__(self) -> str:
         if not (self.text and self.step):

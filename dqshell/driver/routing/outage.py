@@ -105,6 +105,9 @@ class Outage:
             return self._why_nobody_is_elected(absent, faulty) if self.seconds >= ELECTION_SECONDS else ""
         if not (absent.possible_nodes or self.is_majority(len(self.present) + len(absent))):
             return f"form a new cluster, because too many voters have lost their data: {self._how_to_recover()}"
+        ready = [address for address in absent.down if address in sound]
+        if ready and not absent.rejecting:
+            return self._beside_ready_voters(ready, lost, faulty)
         step = absent.how_to_get_back(faulty)
         if absent.silent or absent.possible_nodes:
             return step
@@ -115,6 +118,14 @@ class Outage:
             loss = "A spare gets no changes, so a backup or an archive may have much newer data"
         they_are = plural(len(absent), "it is", "they are")
         return f"{step}. If {they_are} lost for good, {self._how_to_recover()}. {loss}"
+
+    def _beside_ready_voters(self, ready: Sequence[str], lost: Collection[str], faulty: Collection[str]) -> str:
+        """Their own findings say how to start them. A recovery is not offered, because it would leave them out."""
+        runs = f"{listed(ready)} {plural(len(ready), 'runs', 'run')}"
+        if self.is_majority(len(self.present) + len(ready)):
+            return f"enough voters are online as soon as {runs}. Then check again"
+        others = self.absent(address for address in self.voters if address not in {*ready, *lost})
+        return f"{others.how_to_get_back(faulty)}. Before any recovery, check again when {runs}"
 
     def _how_to_connect(self) -> str:
         """Only if no node answers can the addresses or the credentials be wrong."""
