@@ -90,12 +90,12 @@ def why_not_open(database: str, context: Context, view: View, is_named: bool = F
     network, policy = context.target.network, context.policy()
     command = shell_command("dqshell", "health", "--", database)
     if not is_named and not _can_remember_names() and needs_copy(database, view, network, policy):
-        return f"{database!r} is not known to exist, and {settings.databases()} cannot be written. Run: {command}"
+        return f"{database!r} is not known to exist, and {settings.databases()} cannot be written. Run:\n  {command}"
     if is_there(database, view, network, policy, is_needed):
         return ""
     if is_needed:
         return f"there is no database {database!r}"
-    return f"{database!r} does not exist, or could not be looked for safely. To find out, run: {command}"
+    return f"{database!r} does not exist, or could not be looked for safely. To find out, run:\n  {command}"
 
 
 def _can_remember_names() -> bool:
@@ -129,5 +129,5 @@ def _about_the_lock_of_a_restore(database: str, is_readonly: bool) -> str:
     command = shell_command("dqshell", "health", *options, "--write", "--", database)
     return (
         f"whether the restore blocks all writes to {database}. If its machine has failed, its transaction may still be "
-        f"open. To find out, run: {command}"
+        f"open. To find out, run:\n  {command}"
     )

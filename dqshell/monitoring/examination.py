@@ -18,6 +18,7 @@ from ..cluster.status.health import Health
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..driver import Network
+from ..output.wrapping import on_one_line
 from ..wording import counted
 from .context import Context
 from .database_content import read_database
@@ -28,7 +29,7 @@ from .scope import Scope
 
 _NOT_PROVEN = "whether the voters reach each other and keep up (--prove)"
 _NOT_WRITTEN = "whether a database accepts writes (--write)"
-_IN_BRIEF = {_NOT_PROVEN: "replication (--prove)", _NOT_WRITTEN: "writes (--write)"}
+_OPTIONAL_TESTS = {_NOT_PROVEN: "replication (--prove)", _NOT_WRITTEN: "writes (--write)"}
 
 
 @dataclass
@@ -81,7 +82,6 @@ class Examination:
         leaderless: float = 0.0,
         write_problem: str = "",
         proof: Findings | None = None,
-        is_brief: bool = False,
     ) -> None:
         self.view = view
         self.members = gathered.members
@@ -89,41 +89,37 @@ class Examination:
         findings = gathered.findings
         listed, names = context.target.listed, self.members.names
         self.health = Health(
-            view,
-            listed,
-            max_latency,
-            leaderless,
-            write_problem,
-            proof,
-            gathered=findings,
-            names=names,
-            is_brief=is_brief,
+            view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names
         )
         self.failed_checks = len(findings.unchecked)
         self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
-        self.unchecked = [*findings.unchecked, *self.tests_not_made]
+        self._unchecked = [*findings.unchecked, *self.tests_not_made]
+        self.unchecked = list(map(on_one_line, self._unchecked))
 
-    def remarks(self) -> Iterator[tuple[str, str]]:
-        """All that follows the summary, each with its label."""
-        yield from self.health.remarks()
-        yield from (("not checked", text) for text in self.unchecked)
+    def remarks(self, *, on_terminal: bool = False, with_minor: bool = True) -> Iterator[tuple[str, str]]:
+        """All that follows the summary, each with its label. See Health.remarks.
 
-    def brief_remarks(self) -> Iterator[tuple[str, str]]:
-        """The remarks for a terminal. The optional tests share a line, which only a green cluster needs."""
-        for label, text in self.remarks():
-            if text not in _IN_BRIEF:
-                yield label, text.replace("does not answer: cannot connect:", "does not answer:")
-        optional = [_IN_BRIEF[text] for text in self.tests_not_made if text in _IN_BRIEF]
-        if optional and not self.health.problems:
-            yield "not checked", ", ".join(optional)
+        The optional tests are minor. If they are left out, a green cluster gets a line with their options.
+        """
+        yield from self.health.remarks(on_terminal=on_terminal, with_minor=with_minor)
+        left_out = [] if with_minor else [text for text in self.tests_not_made if text in _OPTIONAL_TESTS]
+        for text in self._unchecked if on_terminal else self.unchecked:
+            if text not in left_out:
+                yield "not checked", text
+        if left_out and not self.health.problems:
+            yield "not checked", ", ".join(_OPTIONAL_TESTS[text] for text in left_out)
 
     @property
     def one_line(self) -> str:
-        """The state with its first problem. Without a problem, it counts the warnings and the failed checks."""
+        return self.line(on_terminal=False)
+
+    def line(self, on_terminal: bool) -> str:
+        """The state with its first problem, or else a count of the warnings and failed checks that `health` shows."""
         health = self.health
-        parts = [str(health)]
-        if health.warnings and not health.problems:
-            parts.append(counted(len(health.warnings), "warning"))
+        parts = [health.line(may_wrap=on_terminal)]
+        warnings = sum(label == "warning" for label, _ in health.remarks(with_minor=not on_terminal))
+        if warnings and not health.problems:
+            parts.append(counted(warnings, "warning"))
         if self.failed_checks and not health.problems:
             parts.append(f"{counted(self.failed_checks, 'thing')} not checked")
         return "; ".join(parts)

@@ -24,7 +24,6 @@ from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
 from ..output.question import confirm_plan
-from ..output.wrapping import with_commands_apart
 from .context import Context
 from .examination import Examination, gather
 from .scope import Scope
@@ -42,7 +41,6 @@ class Request:
     application_database    the database with an application's tables; see Scope
     write_to            the database for a test write
     until_green         wait for every problem to end, and not only for an election
-    is_brief            the verdict is for a terminal; see Health
     """
 
     prove: bool = False
@@ -53,7 +51,6 @@ class Request:
     application_database: str | None = None
     write_to: str | None = None
     until_green: bool = False
-    is_brief: bool = False
 
 
 @dataclass
@@ -114,7 +111,6 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         leaderless=leaderless,
         write_problem=write_problem,
         proof=proof,
-        is_brief=request.is_brief,
     )
     return Checked(request, examination, proof, write_time)
 
@@ -176,13 +172,11 @@ def _prove(context: Context, view: View) -> Findings:
     return proof
 
 
-def in_words(checked: Checked) -> Iterator[str]:
+def in_words(checked: Checked, on_terminal: bool, with_minor: bool) -> Iterator[str]:
     health = checked.health
     yield health.summary
-    if checked.request.is_brief:
-        yield from (f"{label}: {with_commands_apart(text)}" for label, text in checked.examination.brief_remarks())
-    else:
-        yield from (f"{label}: {text}" for label, text in checked.examination.remarks())
+    for label, text in checked.examination.remarks(on_terminal=on_terminal, with_minor=with_minor):
+        yield f"{label}: {text}"
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     if checked.write_time is not None:

@@ -52,7 +52,7 @@ def with_local_causes(error: ConfigurationError, context: Context, directory: st
             said = (error.advice or "").split()
             advice = [*(str(one) for one in findings if not said or one.step.split() != said), *advice]
             advice += [str(Finding(f"The node of {path} {fault}", cure)) for fault, cure in dropped_files(path)]
-    return error.amended(advice="\n  ".join(advice))
+    return error.amended(advice="\n".join(advice))
 
 
 def _ask(context: Context, addresses: Sequence[str]) -> Sequence[Node]:

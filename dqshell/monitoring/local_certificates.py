@@ -106,6 +106,6 @@ def _how_to_get_trusted(view: View, application: Application, name: str, address
     remove = application.how_to_remove(name, address, is_lost=True)
     return (
         f"The others refuse a member with an unlisted certificate. {cure}\n"
-        f"  Only if the old key is lost, the member must join anew, and {application.title} forgets what it runs. To "
+        f"Only if the old key is lost, the member must join anew, and {application.title} forgets what it runs. To "
         f"remove it, {remove}"
     )

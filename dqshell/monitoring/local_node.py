@@ -76,17 +76,17 @@ def _check(findings: HealthFindings, view: View, directory: str, scope: Scope, i
         _add_clone(findings, view, node, directory)
         return
     # In an outage, local_causes.py reads the whole directory of a node that does not answer, and says more.
-    is_stopped = is_named and _is_missed(node, view)
-    is_inspected = is_stopped and scope.reads_stopped_node
+    is_missed = is_named and _is_missed(node, view)
+    is_inspected = is_missed and scope.reads_stopped_node
     if owner.address and (node is None or node.role is None):
         if view.leader_is_confirmed and not is_inspected:
-            kind = findings.problems if is_stopped else findings.warnings
+            kind = findings.problems if is_missed else findings.warnings
             kind.append(Finding(f"{_subject(owner, directory)} is not a member: it was removed, or has not joined"))
         return
     _add_faults(findings, view, node, owner, directory, is_inspected)
-    if is_stopped and node is not None and not is_inspected:
+    if is_missed and node is not None and not is_inspected:
         command = shell_command("dqshell", "inspect", directory)
-        findings.unchecked.append(f"the files of this machine's node, which does not answer: `{command}` reads them")
+        findings.unchecked.append(f"the files of this machine's node, which {node.absence}: `{command}` reads them")
 
 
 def _is_missed(node: Node | None, view: View) -> bool:
@@ -150,7 +150,8 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
 def _how_to_make_way(view: View, node: Node) -> str:
     application, name = view.application, view.names().get(node.address, "")
     if application is not None and (remove := application.remove_command(name, node.address, is_lost=True)):
-        return f"{application.removal_effect} Let it join again after this, once, on another member: {remove}".lstrip()
+        step = f"Let it join again after this, once, on another member:\n  {remove}"
+        return f"{application.removal_effect} {step}".lstrip()
     # By its id, so that a second run cannot remove the new member.
     remove = shell_command("dqshell", "remove", f"{node.id:x}")
-    return f"It joins when that member is removed. On this machine, run: {remove}"
+    return f"It joins when that member is removed. On this machine, run:\n  {remove}"

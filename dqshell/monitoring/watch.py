@@ -7,8 +7,8 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, closing
 from copy import copy
+from itertools import takewhile
 from math import inf
-from textwrap import wrap
 from time import gmtime, localtime, strftime, time
 from typing import TypeVar
 
@@ -21,6 +21,7 @@ from ..driver import VOTER, Listener
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
 from ..driver.routing.witness import Witness
 from ..output.console import Console, safe
+from ..output.wrapping import wrapped
 from ..system import clock
 from ..system.deadline import Deadline
 from ..wording import counted
@@ -83,7 +84,7 @@ def watch(context: Context, interval: float, command: str | None, cluster: str) 
                 on_event.see(view, begun)
             events = list(seen.see(view, begun))
             if screen is not None:
-                state = examiner.examine(view, seen.leaderless(begun)).one_line
+                state = examiner.examine(view, seen.leaderless(begun)).line(on_terminal=True)
                 picture.add(view, state, [*map(str, events), *notices], time())
                 notices.clear()
                 is_over = screen.show_until(next_look)
@@ -157,7 +158,7 @@ class _Examiner:
             self._gathered = gather(self._context, view, Scope(timeout=network.for_watching(STEP_TIMEOUT_SECONDS)))
             self._gathered_for = state
             self._expiry = Deadline(_GATHER_EVERY_SECONDS)
-        return Examination(self._context, view, self._gathered, leaderless=leaderless, is_brief=True)
+        return Examination(self._context, view, self._gathered, leaderless=leaderless)
 
 
 def _show_as_lines(console: Console, events: Iterable[ClusterEvent]) -> None:
@@ -209,7 +210,10 @@ class ClusterScreen:
         """The screen as lines, within these limits."""
         time_of_day = strftime("%H:%M:%S", localtime(now))
         rows = [(f"{self._title}   {time_of_day}   q quits", _BOLD)]
-        state = wrap(self._state, max(width, 1), max_lines=_MAX_STATE_LINES, placeholder="…", break_on_hyphens=False)
+        whole = wrapped(self._state, width)
+        state = list(takewhile(lambda line: len(line) < width, whole[:_MAX_STATE_LINES]))  # never half a command
+        if state and state != whole:
+            state[-1] += "…"
         rows += [(line, _PLAIN) for line in [*state, ""]]
         event_lines = min(len(self._log), _MIN_EVENT_LINES, height // 4)
         rows += [*self._table(width, height - len(rows) - 1 - event_lines), ("", _PLAIN)]

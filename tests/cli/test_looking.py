@@ -69,19 +69,21 @@ def test_a_dot_command_is_suggested_only_if_it_means_the_same():
         assert catalog._as_dot_command(needs_a_shell) == ""
 
 
-@pytest.mark.parametrize(("domain", "is_brief", "warns"), [(0, True, False), (0, False, True), (7, True, True)])
-def test_a_terminal_is_warned_only_of_a_failure_domain_that_was_set(domain, is_brief, warns):
+@pytest.mark.parametrize(("domain", "with_minor", "warns"), [(0, False, False), (0, True, True), (7, False, True)])
+def test_a_terminal_is_warned_only_of_a_failure_domain_that_was_set(domain, with_minor, warns):
     cluster = voters(3)
     for node in cluster.nodes:
         node.failure_domain = domain
-    assert bool(Health(cluster.view, {}, None, is_brief=is_brief).warnings) is warns
+    health = Health(cluster.view, {}, None)
+    [warning] = health.warnings
+    assert (("warning", warning) in health.remarks(with_minor=with_minor)) is warns
 
 
 def test_a_person_is_not_told_that_a_replaced_node_does_not_answer():
     cluster = voters(3)
     cluster.nodes[2].error, cluster.nodes[2].is_replaced = NodeUnreachable("it leads a cluster of its own"), True
     text = "n3.invalid:1 is lost to this cluster: it leads a cluster of its own"
-    assert ("problem", text) in Health(cluster.view, {}, None, is_brief=True).remarks()
+    assert ("problem", text) in Health(cluster.view, {}, None).remarks(on_terminal=True)
     assert text in map(str, Watch().see(cluster.view, 0.0))
 
 
@@ -89,5 +91,5 @@ def test_a_machine_that_is_switched_off_takes_at_most_60_words():
     cluster = voters(3)
     cluster.kill(3)
     cluster.nodes[2].error = NotAwaited("no answer within 2.0 s")
-    health = Health(cluster.view, {}, None, is_brief=True)
+    health = Health(cluster.view, {}, None)
     assert len(" ".join([health.summary, *map(": ".join, health.remarks())]).split()) <= 60

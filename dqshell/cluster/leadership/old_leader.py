@@ -195,5 +195,5 @@ def report_silence(old: str, network: Network, listener: Listener) -> None:
     except DatabaseError:
         listener.warning(
             f"{old} has not answered since it was asked to hand over, so the cluster lacks its vote. It is probably "
-            "busy with a long statement. Wait until that ends, or restart the node, which may need kill -9"
+            "busy with a long statement. Wait until that ends, or restart the node, which may need `kill -9`"
         )

@@ -102,7 +102,7 @@ def _best(view: View, policy: Policy) -> Node:
     advice = absent.about_those_not_down() or "Add another voter first."
     if absent.down:
         advice = f"Start {' or '.join(absent.down)} first."
-    raise Refused("no other voter answers, so the leadership cannot move", advice=advice)
+    raise Refused("no other voter is online, so the leadership cannot move", advice=advice)
 
 
 def _check_that_it_can_lead(node: Node, view: View) -> None:
@@ -117,7 +117,7 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
     if not node.is_online:
         silence = view.absent([node]).about_those_not_down()
         raise Refused(
-            f"{node.address} does not answer ({node.error}), so it cannot lead",
+            f"{node.address} {node.absence} ({node.error}), so it cannot lead",
             advice=silence or f"Start {node.address} first, or name no node to choose the best voter.",
         )
     if node in view.cut_off:
@@ -304,7 +304,8 @@ class _Move:
         _log.info("the new leader %s serves no client, so the leadership moves on", stuck)
         problem = Refused(
             f"as the leader, {stuck} served no client",
-            advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",
+            advice=f"Restart {stuck}; it may need `kill -9`. A client has probably died in the middle of a result "
+            "there.",
         )
         self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
         view = self._look()

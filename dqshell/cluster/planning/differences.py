@@ -51,10 +51,12 @@ class Difference:
             return f"{self.address} is no longer a member"
         if self.then is None:
             return f"{self.address} has joined as a {role_name(self.now.role)}, with the id {self.now.id:x}"
+        if self.change is Change.DOWN and (self.now.replaced or self.now.unusable):
+            return f"{self.now.absence} now"
         what = {
             Change.REPLACED: f"is another member now, with the id {self.now.id:x} instead of {self.then.id:x}",
             Change.ROLE: f"is a {role_name(self.now.role)} now, and was a {role_name(self.then.role)}",
-            Change.DOWN: "does not answer any more" + (": another node runs there" if self.now.replaced else ""),
+            Change.DOWN: "does not answer any more",
             Change.CUT_OFF: "no longer follows the leader",
             Change.BACK: "answers again",
             Change.DRAINED: f"was {self.now.marker or 'drained'}, and may go down",

@@ -51,7 +51,7 @@ class AssignStep:
         if not any(member.id == self.id and member.leads for member in members):
             return []
         if best_leader(members, {self.id}) is None:
-            return [f"{self.address} leads, and no other voter answers to take over"]
+            return [f"{self.address} leads, and no other voter can take over"]
         return [f"{self.address} leads: the leadership has to move first"]
 
     def _dangers_to_quorum(self, members: Members) -> list[str]:
@@ -66,9 +66,7 @@ class AssignStep:
         return []
 
     def _dangers_of_promotion(self, members: Members) -> list[str]:
-        found = []
-        if any(member.id == self.id and not member.online for member in members):
-            found.append(f"{self.address} does not answer, so it cannot catch up")
+        found = [f"{one.absence}, so it cannot catch up" for one in members if one.id == self.id and not one.online]
         down = [member.absence for member in members if member.role == VOTER and not member.online]
         if down:
             found.append(f"{', '.join(down)}: no voter can be added while another one is down")
@@ -83,6 +81,7 @@ class AddStep:
     address: str
     online: bool = True
     silent: bool = False
+    unusable: bool = False
 
     def __str__(self) -> str:
         return f"add {self.address} as a spare, with the id {self.id:x}"
@@ -91,10 +90,14 @@ class AddStep:
         return self.id in roles
 
     def applied(self, members: Members) -> list[Member]:
-        return [*members, Member(self.id, self.address, SPARE, online=self.online)]
+        return [*members, self.newcomer]
+
+    @property
+    def newcomer(self) -> Member:
+        return Member(self.id, self.address, SPARE, online=self.online, unusable=self.unusable)
 
     def dangers(self, members: Members) -> list[str]:
-        return [] if self.online else [f"{self.address} does not answer"]
+        return [] if self.online else [self.newcomer.absence]
 
 
 @dataclass(eq=False)
@@ -210,13 +213,20 @@ class Plan:
     def takes_vote_of(self, node: Member) -> bool:
         return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)
 
-    def lines(self) -> list[str]:
-        """The plan as text: each step, and the numbers before and after."""
+    def lines(self, on_terminal: bool = False) -> list[str]:
+        """The plan as text: each step, and the numbers before and after. A terminal gets equal numbers only once."""
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
-        lines += [f"before: {Standing(self.before)}", f"after:  {Standing(self.after)}"]
-        when = _while_down(self.after, self.leaves)
+        before, after, meanwhile = (str(Standing(members)) for members in (self.before, self.after, self.meanwhile))
+        leaving = next((one.address for one in self.before if one.id == self.leaves), "")
+        when = _while_down(self.after, self.leaves, leaving if on_terminal else "it")
+        if before != after or not on_terminal:
+            lines.append(f"before: {before}")
+            if not (on_terminal and when and after == meanwhile):
+                lines.append(f"after:  {after}")
+        elif not when:
+            lines.append(f"unchanged: {after}")
         if when:
-            lines.append(f"{when}: {Standing(self.meanwhile)}")
+            lines.append(f"{when}: {meanwhile}")
         return lines
 
 
@@ -230,9 +240,11 @@ def assign(members: Members, node: Member, role: int) -> Plan:
     return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
 
 
-def add(members: Members, id: int, address: str, role: int, online: bool, silent: bool = False) -> Plan:
+def add(
+    members: Members, id: int, address: str, role: int, online: bool, silent: bool = False, unusable: bool = False
+) -> Plan:
     """Add a node, then give it its role."""
-    steps: list[Step] = [AddStep(id, address, online, silent)]
+    steps: list[Step] = [AddStep(id, address, online, silent, unusable)]
     if role != SPARE:
         steps.append(AssignStep(id, address, role))
     return Plan(members, steps)
@@ -377,9 +389,7 @@ def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
     for member in members:
         if member.role != VOTER or member.id == leaves:
             continue
-        if member.replaced:
-            reasons.append(f"another node runs at the address {member.address}")
-        elif not member.online:
+        if not member.online:
             reasons.append(member.absence)
         elif member.drained_by_others:
             reasons.append(member.maintenance)
@@ -388,7 +398,7 @@ def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
     return ", and ".join(reasons) or f"the cluster has only {counted(Standing(members).voters, 'voter')}"
 
 
-def _while_down(members: Members, leaves: int | None = None) -> str:
+def _while_down(members: Members, leaves: int | None = None, called: str = "it") -> str:
     """When there may be fewer voters than now, because the node `leaves` and the drained ones are down; "" if never."""
     drained = [one.address for one in members if one.role == VOTER and one.drained and one.id != leaves]
     verb = plural(len(drained), "is", "are")
@@ -396,5 +406,5 @@ def _while_down(members: Members, leaves: int | None = None) -> str:
     if drained and leaves is None:
         return f"while {names}, {verb} down"
     if drained:
-        return f"while it is down together with {names}"
-    return "" if leaves is None else "while it is down"
+        return f"while {called} is down together with {names}"
+    return "" if leaves is None else f"while {called} is down"

@@ -69,6 +69,8 @@ def remedy(plan: Plan) -> str:
     for step in plan.steps:
         if isinstance(step, AddStep) and step.silent:
             return f"{step.address} may be busy or frozen. Wait until it answers, or restart it."
+        if isinstance(step, AddStep) and step.unusable:
+            return step.newcomer.how_to_get_back
         if isinstance(step, AddStep) and not step.online:
             return f"Start {step.address} first."
     voters = _voters_that_matter(plan)

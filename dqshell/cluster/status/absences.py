@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from ...applications import Application
 from ...applications.facts import Phase
 from ...driver import VOTER
 from ...driver.routing.absent import Absent, health_elsewhere
@@ -13,17 +14,13 @@ from .agreement import about
 from .node import ALONE, Node, View
 
 
-def about_absence(node: Node, view: View, is_brief: bool) -> Finding:
+def about_absence(node: Node, view: View) -> Finding:
     """Nothing tells whether a member comes back. But one whose node answers anything, or is busy, is not gone."""
     absent = view.absent([node])
-    state = "does not answer"
-    if absent.unusable:
-        state = "is running, but rejects this machine" if absent.rejecting else "answers, but cannot be asked"
-    not_down = briefly_about(absent, view) if is_brief else absent.about_those_not_down()
-    step = not_down or f"Run `{health_elsewhere()}` on that machine to see why."
+    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
         step += f"{_effect_of_removal(view)} If it is gone for good, {_how_to_remove(node, view)}"
-    return about(node, f"{state}: {node.error}", step, Fact.ABSENT)
+    return about(node, f"{node.absence}: {node.error}", step, Fact.ABSENT)
 
 
 def about_lone_voter(node: Node, view: View) -> Finding:
@@ -46,7 +43,7 @@ def how_a_vote_returns(view: View) -> str:
     """The step for too few voters if a member is away, whose vote its program may have taken; otherwise ""."""
     application = view.application
     for node in view.nodes:
-        is_away = node.is_evacuated or not (node.is_online or node.is_replaced)
+        is_away = node.is_evacuated or not (node.is_online or node.is_replaced or view.absent([node]).unusable)
         if node.role in (None, VOTER) or not is_away:
             continue
         name = view.names().get(node.address, node.address)
@@ -56,10 +53,14 @@ def how_a_vote_returns(view: View) -> str:
             return f"Start {name}, which does not answer, so that {application.title} can make it a voter"
         step = f"{application.title} gives {name} no vote until its evacuation has ended"
         if node.application_state and node.application_state.phase is Phase.EVACUATED:
-            start = "" if node.is_online else "start it, "
-            step += f". To end that, {start}{application.how_to_run(application.restore_command(name))}"
+            start = "" if node.is_online else "First start it. "
+            step += f". {start}{how_to_end_evacuation(application, name)}"
         return step
     return ""
+
+
+def how_to_end_evacuation(application: Application, name: str) -> str:
+    return f"When its maintenance is over, {application.how_to_run(application.restore_command(name))}"
 
 
 def _effect_of_removal(view: View) -> str:
@@ -67,7 +68,7 @@ def _effect_of_removal(view: View) -> str:
 
 
 def briefly_about(absent: Absent, view: View) -> str:
-    """`about_those_not_down` for a terminal. Mere silence gets few words, because each reboot looks like that."""
+    """As `about_those_not_down`, but mere silence gets few words, because each reboot looks like that."""
     if absent.silent and not (absent.accepting or absent.unusable or view.via.routes):
         return "A silent node may be down, cut off or busy. Restart it only if it stays silent on its own machine, too."
     return absent.about_those_not_down()
@@ -78,19 +79,20 @@ def _how_to_remove(node: Node, view: View) -> str:
     if application is not None:
         command = application.remove_command(view.names().get(node.address, ""), node.address, is_lost=True)
         if command:
-            return f"{application.how_to_run('', 'one of the other members').rstrip()}\n  {command}"
+            return application.how_to_run(command, "one of the other members")
         if application.manages:
             return f"remove it with the commands of {application.title}."
     return f"run this here:\n  {shell_command('dqshell', 'remove', node.address)}"
 
 
-def how_to_stop(view: View) -> Iterator[Finding]:
+def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
     """The command with which a node is stopped in an outage. The obvious one may hang, or stop workloads."""
     application = view.application
     if view.leader_is_confirmed or application is None or not application.home:  # which tells how it is installed
         return
     service = application.service(application.home)
-    may_need_recovery = view.authority is not None and not view.majority_answers and view.unreached_leader is None
+    lacks_majority = view.authority is not None and not view.majority_answers and view.unreached_leader is None
+    may_need_recovery = lacks_majority and not any(problem.fact is Fact.STOPPED for problem in problems)
     if view.absent(view.nodes).rejecting:
         with_command = f", with `{service.stop}`" if service.stop else ""
         step = (

@@ -12,6 +12,7 @@ from ...driver.routing.finding import Fact, Finding
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
+from .absences import how_to_end_evacuation
 from .application_members import Membership, is_same, on_this_machine
 from .health_findings import HealthFindings
 from .node import Node, View
@@ -178,7 +179,7 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
             cure = advise_restart(view, node, cure, is_fault_seen=True)
         sql = application.upgrade_sql(membership.tables, member, newest)
         if sql and not _answers(member, view):
-            cure += f" If it is gone for good, run: {application.dqshell(application.database, sql)}"
+            cure += f" If it is gone for good, run:\n  {application.dqshell(application.database, sql)}"
         text = f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}"
         found.problems.append(Finding(text, cure, member.address))
 
@@ -226,13 +227,12 @@ def _check_phases(found: MemberFindings, application: Application) -> None:
     """Somebody has taken these members out of service on purpose, so that is only a warning, as for a drained node."""
     for member in found.members:
         phase, text = member.state.phase, f"{_named(member)} {member.state.absence}"
-        restore = application.how_to_run(application.restore_command(member.name))
         if phase is Phase.UNKNOWN:
             found.unchecked.append(f"whether {member.name} is in service: it {member.state.absence}")
         elif phase is not Phase.IN_SERVICE:
             step = f"Take no other member down until {application.title} has finished that"
             if phase is Phase.EVACUATED:
-                step = f"When its maintenance is over, {restore}"
+                step = how_to_end_evacuation(application, member.name)
             found.warnings.append(Finding(text, step, member.address, Fact.IN_MAINTENANCE))
 
 

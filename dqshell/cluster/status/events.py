@@ -19,7 +19,7 @@ _TEXTS = {
     JOINED: "{node} is a member: {after}",
     LEFT: "{node} is no longer a member; it was {before}",
     ROLE: "{node} is {after} now; it was {before}",
-    LOST: "{node} does not answer: {after}",
+    LOST: "{node} {absence}: {after}",
     BACK: "{node} answers again",
 }
 
@@ -34,8 +34,7 @@ class ClusterEvent:
 
     `node` is an address, or None for LEADER. `seconds`: how long there was no leader before, if known.
     `unreached`: the sentence for a leader that is gone only for this machine. `is_cut_off`: the node that is lost or
-    back has answered all the time, but did not follow the leader. `is_replaced`: something answers at the address of
-    the lost node, but not as this member.
+    back has answered all the time, but did not follow the leader. `absence`: see Node.absence.
     """
 
     kind: str
@@ -45,18 +44,16 @@ class ClusterEvent:
     seconds: float | None = None
     unreached: str = ""
     is_cut_off: bool = False
-    is_replaced: bool = False
+    absence: str = "does not answer"
 
     def __str__(self) -> str:
         if self.kind == LEADER:
             return self._about_the_leader()
         if self.kind == LOST and self.is_cut_off:
             return f"{self.node} {self.after}"
-        if self.is_replaced:
-            return f"{self.node} is lost to this cluster: {self.after}"
         if self.kind == BACK and self.is_cut_off:
             return f"{self.node} follows the leader again"
-        return _TEXTS[self.kind].format(node=self.node, before=self.before, after=self.after)
+        return _TEXTS[self.kind].format(node=self.node, before=self.before, after=self.after, absence=self.absence)
 
     def _about_the_leader(self) -> str:
         if self.after is None:
@@ -140,15 +137,13 @@ class Watch:
         lost.update(self._not_following(view, now))
         before, self._lost = self._lost, lost
         events = []
-        replaced = {node.address for node in view.nodes if node.is_replaced}
+        asked = {node.address: node for node in view.nodes}
         for address, loss in lost.items():
             if address not in before:
+                absence = asked[address].absence
                 events.append(
-                    ClusterEvent(
-                        LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off, is_replaced=address in replaced
-                    )
+                    ClusterEvent(LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off, absence=absence)
                 )
-        asked = {node.address for node in view.nodes}
         for address, loss in before.items():
             if address not in lost and address in asked:  # one that was removed is not back
                 events.append(ClusterEvent(BACK, address, loss.reason, None, is_cut_off=loss.is_cut_off))

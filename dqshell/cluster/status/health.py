@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -44,15 +45,11 @@ class Health:
         *,
         gathered: HealthFindings | None = None,
         names: Mapping[str, str] | None = None,
-        is_brief: bool = False,
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
         `proof`: what passing the leadership around has shown. `gathered`: what was found beyond the answers of the
-        nodes. `names`: the application's names for the nodes, by address.
-
-        `is_brief`: it is for a terminal. Programs get texts and warnings that do not change between releases."""
-        self._is_brief = is_brief
+        nodes. `names`: the application's names for the nodes, by address."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
@@ -64,9 +61,7 @@ class Health:
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._drains = list(_about_drained_members(view))
 
-        found = HealthFindings(
-            list(_problems(view, max_latency, leaderless, is_brief)), list(_warnings(view, listed, is_brief))
-        )
+        found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
             if node.certificate_days is not None:
                 found.note_expiry(f"the certificate of {node.address}", node.certificate_days, HOW_TO_RENEW)
@@ -86,7 +81,8 @@ class Health:
         # is kept, because that is the one which was found in the files of this machine.
         conflicts = [problem for problem in found.problems if problem.fact is Fact.CONFLICT]
         problems = conflicts[-1:] + [problem for problem in found.problems if problem not in conflicts]
-        chosen = list(map(self._with_name, choose([*problems, *found.warnings, *how_to_stop(view)], outage)))
+        chosen = choose([*problems, *found.warnings, *how_to_stop(view, problems)], outage)
+        chosen = [self._with_name(_without_repeated_step(finding, chosen)) for finding in chosen]
         self._problems = [problem for problem in chosen[: len(problems)] if problem.text]
         self._warnings = [warning for warning in chosen[len(problems) :] if warning.text]
         self._hints = [finding.hint for finding in chosen if finding.step and not finding.text]
@@ -113,8 +109,11 @@ class Health:
         steps = [problem.step for problem in self._problems if problem.fact is Fact.ABSENT and problem.step]
         return next(iter([*steps, *self._hints]), "")
 
-    def remarks(self) -> Iterator[tuple[str, str]]:
-        """The problems, hints and warnings for a person, each with its label. A drain explains an absence."""
+    def remarks(self, *, on_terminal: bool = False, with_minor: bool = True) -> Iterator[tuple[str, str]]:
+        """The problems, hints and warnings for a person, each with its label. A drain explains an absence.
+
+        `on_terminal` changes only the layout: steps and their commands get lines of their own.
+        """
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
         hints = list(self._hints)
         for problem in self._problems:
@@ -123,22 +122,17 @@ class Health:
                 yield "problem", cause.text
                 if step := cause.step or problem.step:
                     yield "hint", step
-            elif self._is_brief and problem.fact is Fact.NO_LEADER and problem.step:
-                if self.state != NO_QUORUM:  # otherwise the summary has said it
+            elif on_terminal and problem.fact is Fact.NO_LEADER and problem.step:
+                if with_minor or self.state != NO_QUORUM:  # otherwise the summary has said it
                     yield "problem", problem.text
                 hints.insert(0, problem.hint)  # the way back follows the nodes that are down
             else:
-                yield from self._labelled("problem", problem)
-        yield from (("hint", hint) for hint in hints)
+                yield from _labelled("problem", problem, on_terminal)
+        yield from (("hint", hint if on_terminal else _on_one_line(hint)) for hint in hints)
         for warning in self._warnings:
-            if warning.fact is not Fact.DRAINED or warning.node in drains:
-                yield from self._labelled("warning", warning)
-
-    def _labelled(self, label: str, finding: Finding) -> list[tuple[str, str]]:
-        """On a terminal, a step that is a sentence of its own becomes a hint."""
-        if self._is_brief and finding.step and not finding.step[0].islower():
-            return [(label, finding.text), ("hint", finding.step)]
-        return [(label, str(finding))]
+            is_said = warning.fact is Fact.DRAINED and warning.node not in drains
+            if not is_said and (with_minor or not warning.is_minor):
+                yield from _labelled("warning", warning, on_terminal)
 
     def _with_name(self, finding: Finding) -> Finding:
         name = self._names.get(finding.node)
@@ -152,27 +146,49 @@ class Health:
         return f"{self.state}: {self._numbers}"
 
     def __str__(self) -> str:
+        return self.line()
+
+    def line(self, may_wrap: bool = False) -> str:
         """One line with the first problem. It also names the drained nodes, because the numbers still count them,
-        and those that are in danger."""
+        and those that are in danger. If the line `may_wrap`, its commands are in backticks."""
         line = "; ".join([self.summary, *(self._with_name(drain).text for drain in self._drains)])
         if not self._problems:
             return line
-        first, *others = self.problems
-        line += f"; {' '.join(first.split())}"
+        first, *others = self._problems
+        line += f"; {' '.join(_for_programs(first, may_wrap).split())}"
         if others:
             line += f" (and {len(others)} more)"
             line += "".join(f"; {address} must be restarted" for address in self._to_restart)
         return line
 
 
-def _for_programs(finding: Finding) -> str:
+def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:
+    """A step for the cluster may end with that for a node, as when an evacuated member is needed as a voter."""
+    is_said = any(other.step.endswith(finding.step) for other in findings if not other.node)
+    return replace(finding, step="") if finding.node and is_said else finding
+
+
+def _labelled(label: str, finding: Finding, on_terminal: bool) -> list[tuple[str, str]]:
+    """On a terminal, a step that is a sentence of its own becomes a hint."""
+    if not on_terminal:
+        return [(label, _on_one_line(str(finding)))]
+    if finding.step and not finding.step[0].islower():
+        return [(label, finding.text), ("hint", finding.step)]
+    return [(label, str(finding))]
+
+
+def _for_programs(finding: Finding, may_wrap: bool = False) -> str:
     """A finding as -q, JSON and CSV show it: a step that people get as a hint is on the same line.
 
     The step for an absent node is left out, so that monitoring does not offer its removal at every reboot.
     """
-    if finding.fact in (Fact.CONFLICT, Fact.DRAINED):
-        return str(finding).replace("\n  ", " ")
-    return finding.text if finding.fact is Fact.ABSENT else str(finding)
+    return _on_one_line(finding.text if finding.fact is Fact.ABSENT else str(finding), may_wrap)
+
+
+def _on_one_line(text: str, may_wrap: bool = False) -> str:
+    """Join each command to its sentence. If another sentence follows, backticks show where the command ends."""
+    text = re.sub(r":\n  (.+)\n(?=\S)", r": `\1`. ", text)
+    return re.sub(r":\n  (.+)$", r": `\1`" if may_wrap else r": \1", text)
 
 
 # The numbers.
@@ -244,7 +260,7 @@ def _numbers(view: View, standing: Standing) -> str:
 # Problems.
 
 
-def _problems(view: View, max_latency: float | None, leaderless: float, is_brief: bool) -> Iterator[Finding]:
+def _problems(view: View, max_latency: float | None, leaderless: float) -> Iterator[Finding]:
     """The problems of the cluster as a whole come first, because `health -q` shows only one."""
     leadership = _leadership_problem(view, leaderless)
     if leadership is not None:
@@ -255,7 +271,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float, is_brief
         yield Finding("there are 2 voters, and if one of them fails, nobody can write", _how_to_get_a_third(view))
     for node in view.nodes:
         has_own_cluster = several and node.claims_to_lead and not node.is_leader  # which is reported above
-        if not has_own_cluster and (problem := _node_problem(node, view, max_latency, is_brief)):
+        if not has_own_cluster and (problem := _node_problem(node, view, max_latency)):
             yield problem
     for node in view.nodes:
         if node.restart_reason and node.is_online:
@@ -298,7 +314,7 @@ def _how_to_get_a_third(view: View) -> str:
     if not candidates or view.application is not None:  # an application assigns the roles itself
         return how_a_vote_returns(view) or _how_to_wait_for_a_third(candidates, view) or "add a third, or remove one"
     best = min(candidates, key=lambda one: (one.role != STANDBY, one.weight or 0))  # a stand-by has the data already
-    return f"To get a third, run this here: {shell_command('dqshell', 'assign', best.address, 'voter')}"
+    return f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', best.address, 'voter')}"
 
 
 def _how_to_wait_for_a_third(candidates: Sequence[Member], view: View) -> str:
@@ -308,16 +324,15 @@ def _how_to_wait_for_a_third(candidates: Sequence[Member], view: View) -> str:
     return f"{view.application.title} chooses the voters. If {name} has just come back, check again in a minute"
 
 
-def _node_problem(node: Node, view: View, max_latency: float | None, is_brief: bool) -> Finding | None:
+def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding | None:
     if node.would_lead_alone:
         return about_lone_voter(node, view)
     if node.is_replaced:
         step = "Remove it, then add the node that runs there"
-        state = "is lost to this cluster" if is_brief else "does not answer"
-        return about(node, f"{state}: {node.error}", step, Fact.WRONGLY_LISTED)
+        return about(node, f"{node.absence}: {node.error}", step, Fact.WRONGLY_LISTED)
     if node.error is not None:
         is_only_a_given_address = node.role is None and view.authority is not None
-        return None if is_only_a_given_address else about_absence(node, view, is_brief)
+        return None if is_only_a_given_address else about_absence(node, view)
     if node.awaits_data:
         step = f"A new one needs some time for that. If it stays so, {run_health_on([node.address])}, and read its log"
         return about(node, "is a stand-by, but has not received the cluster's data yet", step)
@@ -348,7 +363,7 @@ def _how_to_restart(node: Node, view: View) -> str:
     steps = []
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
     if node.is_leader and may_be_damaged:
-        steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
+        steps.append("It leads, so it may have damaged the others: check with `PRAGMA integrity_check`.")
     steps += _before_a_restart(node, view)
     if sum(bool(other.restart_reason) for other in view.nodes) > 1:
         steps.append("Take only one node down at a time.")
@@ -363,17 +378,15 @@ def _how_to_restart(node: Node, view: View) -> str:
 # Warnings.
 
 
-def _warnings(view: View, listed: Mapping[int, str], is_brief: bool) -> Iterator[Finding]:
+def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
     members = view.members()
     yield from _about_the_number_of_voters(members, view)
-    default_domain = view.application.default_failure_domain if view.application else 0
-    if not is_brief or any(voter.domain != default_domain for voter in view.voters):
-        yield from _about_failure_domains(view.voters)
+    yield from _about_failure_domains(view)
     yield from _about_drained_members(view)
     yield from _about_releases(view)
     roles = {member.role for member in members}
-    if VOTER in roles and len(roles) > 1 and STANDBY not in roles and not is_brief:
-        yield Finding("there is no stand-by that could replace a voter immediately")
+    if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
+        yield Finding("there is no stand-by that could replace a voter immediately", is_minor=True)
     cut_off = [about(node, node.said) for node in view.cut_off]  # these are problems
     yield from (finding for finding in contradictions(view) if finding not in cut_off)
     if view.authority is not None:
@@ -396,10 +409,14 @@ def _about_the_number_of_voters(members: Sequence[Member], view: View) -> Iterat
         yield Finding(f"if {voters[0].address} fails, nobody can write: it is the only voter", advice)
 
 
-def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Finding]:
+def _about_failure_domains(view: View) -> Iterator[Finding]:
+    voters = view.voters
+    default = view.application.default_failure_domain if view.application else 0
     domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the application tells
     if len(voters) > 1 and len(domains) == 1 and None not in domains:
-        yield Finding(f"all voters are in the same failure domain, {voters[0].domain_name}")
+        yield Finding(
+            f"all voters are in the same failure domain, {voters[0].domain_name}", is_minor=default in domains
+        )
 
 
 def _about_drained_members(view: View) -> Iterator[Finding]:

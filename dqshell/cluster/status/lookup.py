@@ -105,7 +105,9 @@ def why_no_leader(view: View) -> str:
     voters = len(view.voters)
     answering = sum(node.is_online for node in view.voters)
     if answering < view.quorum:
-        return f"no leader: {voters - answering} of {voters} voters unreachable, no majority"
+        some_answer = any(node.is_replaced for node in view.voters) or view.absent(view.voters).unusable
+        state = "not online" if some_answer else "unreachable"
+        return f"no leader: {voters - answering} of {voters} voters {state}, no majority"
     health = shell_command("dqshell", "health")
     return f"no leader now, though {answering} of {voters} voters answer: `{health}` waits for an election"
 

@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING
 from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
-from ...driver.routing.absent import Absent
+from ...driver.routing.absent import Absent, answer_in
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.outage import Outage
+from ...driver.transport.dial import Rejected
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader
 from ...wording import listed
@@ -113,6 +114,18 @@ class Node:
     @property
     def is_online(self) -> bool:
         return self.error is None
+
+    @property
+    def absence(self) -> str:
+        """What is wrong with a node that is not online, to follow its address. It may well answer."""
+        if self.is_replaced:
+            return "is lost to this cluster"
+        answer = answer_in(self.error)
+        if answer is None:
+            return "does not answer"
+        return (
+            "is running, but rejects this machine" if isinstance(answer, Rejected) else "answers, but cannot be asked"
+        )
 
     @property
     def refuses_connections(self) -> bool:

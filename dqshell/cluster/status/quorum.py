@@ -71,6 +71,8 @@ class Member:
     @property
     def absence(self) -> str:
         """A sentence that says why it is not online."""
+        if self.replaced:
+            return f"another node runs at the address {self.address}"
         if self.cut_off:
             return f"{self.address} answers, but does not follow the leader"
         if self.unusable:
@@ -79,7 +81,9 @@ class Member:
 
     @property
     def how_to_get_back(self) -> str:
-        """The advice for a member that does not answer."""
+        """The advice for a member that does not answer as itself."""
+        if self.replaced:
+            return "Remove it, and add the new node."
         if self.unusable:
             return "Check the certificates and the transport with which this machine reaches it."
         if self.silent:

@@ -58,7 +58,7 @@ def _check_that_one_is_meant(view: View, target: Target) -> None:
     meant = {node.named_leader for node in named if not (node.is_stranger and node.is_replaced)}
     leading = leaders(view)
     if any(node.address in meant and not node.is_leader for node in leading):
-        choices = " or ".join(shell_command("-s", node.address) for node in leading)
+        choices = " or ".join(f"`{shell_command('-s', node.address)}`" for node in leading)
         raise Refused(
             f"not done: {several_clusters(view)}, and you have named nodes of both",
             advice=f"Name nodes of only one cluster: {choices}.",

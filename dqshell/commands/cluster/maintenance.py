@@ -83,7 +83,12 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     marking = [] if is_marked else [f"mark {node.address} as drained"]
     if operator.dry_run:
         planned = [one.changed(drained=True) if one.id == node.id else one for one in plan.after]
-        return _drain_result(operator, node, [*marking, *plan.steps], members, planned, is_proven=False)
+        if strict:
+            operator.conditions.append("the other members stay in service")
+        foreseen = _drain_result(operator, node, [*marking, *plan.steps], members, planned, is_proven=False)
+        if strict and not node.answers:
+            return foreseen.real_run_would(f"be refused, because {node.absence}")
+        return foreseen
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online
     asks = plan.steps or (lowers_tolerance and operator.console.environment.interactive)
@@ -152,6 +157,9 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
         text = f"{node.address} keeps its vote until {application.title} gives it to another member"
     elif skipped:
         text += f" ({listed(skipped)}, which was drained, is skipped)"
+    if operator.console.on_terminal:  # the plan has the numbers
+        operator.explain(f"{text}." if text.startswith(node.address) else f"{text[0].upper()}{text[1:]}.")
+        return
     if meanwhile.works:
         text += (
             f": while it is down, the cluster tolerates {meanwhile.tolerates} instead of {before.tolerates} failures"
@@ -273,6 +281,10 @@ def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member],
         wait_until_back(operator, node)
         _, members = operator.members()
         node = still_present(members, node.id, node.address)
+    elif not node.online:
+        operator.conditions.append(f"{node.address} comes back with its data")
+        if operator.console.on_terminal:  # also if the plan is refused for that
+            operator.tell(f"{node.absence}, so a real run would first wait for it")
     has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is Phase.RETURNING
     return Undrain(members, node, record, has_restarted=has_restarted)
 
@@ -317,6 +329,7 @@ def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> No
         operator.warn_of_unknown_vote(address)
     if database is not None:
         operator.explain(f"test write, to see that {back.node.address} has caught up: {about_test_write(database)}")
+        operator.conditions.append("the test write succeeds")
     if back.is_early:
         operator.console.warning(
             f"{back.node.address} has not restarted since it was {back.marker}. If its machine is still shutting down, "

@@ -108,7 +108,8 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     if there is not None:  # an earlier run may have ended between the two steps
         return _assign(operator, members, there, there.role if role is None else new)
     _check_that_it_is_free(newcomer, view)
-    plan = plans.add(members, number, address, new, newcomer.is_online, silent=bool(view.absent([newcomer]).silent))
+    absent = view.absent([newcomer])
+    plan = plans.add(members, number, address, new, newcomer.is_online, bool(absent.silent), bool(absent.unusable))
     operator.show_plan(plan)
     if operator.dry_run:
         return operator.planned(plan, node=address)

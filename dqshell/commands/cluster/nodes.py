@@ -182,7 +182,7 @@ def health(
     there is no leader, the command waits up to `--wait` seconds for an election. With `--until-green`, it waits for
     every problem to end, even if no node answers yet. The tests of `--write` and `--prove` are made once, after that.
 
-    A terminal gets a short report. A pipe, or `-v`, gets the full one.
+    On a terminal, minor findings are shown only with `-v`.
 
     For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
     the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
@@ -222,7 +222,7 @@ def health(
     if write:
         request.write_to = database or call.database
         if not request.write_to:
-            advice = shell_command("dqshell", "health", "--write", "DATABASE")
+            advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}"
             raise ConfigurationError("--write needs a database that exists", advice=advice)
     else:
         request.application_database = database
@@ -233,7 +233,6 @@ def health(
     except ConfigurationError as error:
         raise local_causes.with_local_causes(error, call, directory) from None
 
-    request.is_brief = console.on_terminal and not (format or quiet or verbose)
     checked = health_check.check(call, target, request)
     exit_code = checked.exit_code(require_leader)
     if exit_code is ExitCode.OK and isinstance(checked.proof, Unproven):
@@ -244,7 +243,8 @@ def health(
         show_metrics(call, checked, cluster_label)
         return exit_code
     row = health_check.as_row(checked)
-    text = [str(checked.health)] if quiet else list(health_check.in_words(checked))
+    with_minor = bool(verbose) or not console.on_terminal
+    text = [str(checked.health)] if quiet else list(health_check.in_words(checked, console.on_terminal, with_minor))
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
     return Result([row], columns, text, wraps=not quiet, exit_code=exit_code)

@@ -24,9 +24,10 @@ from ...cluster.readiness.catch_up import about_test_write
 from ...config.schema import SECONDS
 from ...driver import ROLE_NAMES, SPARE
 from ...errors import Cancelled, Error
+from ...output.wrapping import wrapped
 from ...wording import counted, listed, plural
 from ..framework.call import Call
-from ..framework.operator import Operator, member, no_proof_option
+from ..framework.operator import CHECK_SUCCEEDS, Operator, member, no_proof_option
 from ..framework.options import (
     connection_options,
     dry_run_option,
@@ -106,7 +107,10 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
             _show_schedule(operator, rolling, no_proof)
         rolling.versions.warn_if_half_done()
         if operator.dry_run:
-            return _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
+            if any(plan.has_check for plan in rolling.schedule.drains.values()):
+                operator.conditions.append(CHECK_SUCCEEDS)
+            rows = _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
+            return rows.real_run_would(operator.forecast)
         _run(call, operator, rolling, members)
     if call.has_format:
         return _node_rows(operator, rolling, members, operator.members_afterwards())
@@ -209,7 +213,8 @@ def _show_schedule(operator: Operator, rolling: RollingRestart, no_proof: bool) 
             heading += f": {report.state.value}"
         operator.explain(heading)
         for step in _steps(rolling, report):
-            operator.explain(f"   {step}")
+            lines = wrapped(step, operator.console.environment.width, "   ", "     ")
+            operator.explain("\n".join(lines) if operator.console.on_terminal else f"   {step}")
     if rolling.schedule.last_transfer is not None:
         operator.explain(f"in the end, {rolling.schedule.last_transfer}")
     if not rolling.schedule.drains:

@@ -17,7 +17,6 @@ from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
 from ...errors import ExitCode, InterfaceError
 from ...history.lines import lines_of
 from ...history.log import caveats_about
-from ...output.wrapping import with_commands_apart
 from ...recovery.data_places import find_data
 from ...system.shell_command import shell_command
 from ...wording import counted
@@ -89,8 +88,7 @@ def compare(
         console.show(columns, [_row(result) for result in results])
     states = {result.state for result in results}
     if DIFFERS in states:
-        advice = _advice(results, bool(directory))
-        console.notice(with_commands_apart(advice) if console.is_for_a_person else advice)
+        console.notice(_advice(results, bool(directory)))
         return ExitCode.NOT_HEALTHY
     if states & {BEHIND, UNKNOWN}:
         return ExitCode.FAILED
@@ -107,7 +105,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
         with leader() as connection:
             databases = call.known_databases().names(connection.cluster())
     if not databases:
-        raise InterfaceError("name the database", advice=shell_command("dqshell", "compare", "DATABASE"))
+        raise InterfaceError("name the database", advice=f"Run:\n  {shell_command('dqshell', 'compare', 'DATABASE')}")
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=bool(database)), may_lock=False)
     for name in databases:
         with closing(Comparison(target, name, leader, console.progress, options)) as comparison:
@@ -154,7 +152,7 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     """Say what to do about differences. A node is blamed only if two others agree."""
     if parted := next((result for result in results if result.problem == PARTED), None):
         inspect = shell_command("dqshell", "inspect", parted.node, parted.other)
-        return f"these are two clusters, so keep the data of both. To see what each has on its own, run: {inspect}"
+        return f"these are two clusters, so keep the data of both. To see what each has on its own, run:\n  {inspect}"
     first = next(result for result in results if result.state == DIFFERS)
     compared = [result for result in results if result.database == first.database and result.state in (SAME, DIFFERS)]
     # If all nodes differ from the reference in the same way, the reference is the odd one out.

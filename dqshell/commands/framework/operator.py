@@ -41,6 +41,8 @@ if TYPE_CHECKING:
     from ...applications import Application
     from ...cluster.status.application_members import Membership
 
+CHECK_SUCCEEDS = "the quorum check succeeds"
+
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
 )
@@ -67,6 +69,7 @@ class Operator(Administrator):
         self.console = console
         self.dry_run = dry_run
         self.has_format = has_format
+        self.conditions: list[str] = []  # what only a real run checks, such as "the quorum check succeeds"
 
     def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.
@@ -81,6 +84,7 @@ class Operator(Administrator):
         if not quorum_check.is_needed(plan, node, has_database=not lacks_database):
             if wants_write and not lacks_database:
                 self.explain(f"first, a test write in {self._known_database()!r} checks that the others can commit")
+                self.conditions.append("the test write succeeds")
             return plan
         if not declined:
             leader = next(member for member in plan.before if member.leads)
@@ -110,15 +114,23 @@ class Operator(Administrator):
             tell(f"{quorum_check.not_proven(node, lack.risk)}. {lack.remedy}")
         return lack is None
 
-    def show_plan(self, plan: Plan) -> None:
-        """Explain the plan, and warn of its risks. Raises Refused if it is dangerous."""
-        for line in plan.lines():
+    def _explain_plan(self, plan: Plan) -> None:
+        for line in plan.lines(self.console.on_terminal):
             self.explain(line)
-        for leader in plan.former_leaders:
-            self.explain(consequence(leader, self.target.network))
+        if not self.console.on_terminal:
+            for leader in plan.former_leaders:
+                self.explain(consequence(leader, self.target.network))
+        elif plan.former_leaders:
+            self.explain(consequences(plan.former_leaders, self.target.network))
         if self.dry_run:  # otherwise, the summary has them
             for line in filter(None, [risk_to_quorum(plan, self.target.network), self._about_two_members(plan)]):
                 self.tell(line)
+
+    def show_plan(self, plan: Plan) -> None:
+        """Explain the plan, and warn of its risks. Raises Refused if it is dangerous."""
+        self._explain_plan(plan)
+        if plan.has_check:
+            self.conditions.append(CHECK_SUCCEEDS)
         if plan.dangers and not self.force:
             advice = remedy(plan)
             if advice and any(member.cut_off for member in plan.before):
@@ -173,7 +185,7 @@ class Operator(Administrator):
         else:
             role = "the leader" if node.leads else f"a {role_name(node.role)}"
             state = role if node.answers else f"{role} that does not answer"
-            if node.replaced:
+            if node.replaced or node.unusable:
                 state = f"{role} that does not count"
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
@@ -261,7 +273,7 @@ class Operator(Administrator):
         self, *text: str, steps: Iterable[object], before: Members, after: Members | None, **fields: object
     ) -> Result:
         """The result of a change. `after` is None if the cluster could not be seen afterwards."""
-        return Result.change(
+        result = Result.change(
             *text,
             steps=[str(step) for step in steps],
             dry_run=self.dry_run,
@@ -269,6 +281,12 @@ class Operator(Administrator):
             after=None if after is None else _state(after),
             **fields,
         )
+        return result.real_run_would(self.forecast) if self.dry_run and self.conditions else result
+
+    @property
+    def forecast(self) -> str:
+        """What a real run would do with a plan that nothing speaks against so far."""
+        return f"go ahead if {listed(self.conditions)}" if self.conditions else "go ahead"
 
     def members_afterwards(self) -> Members | None:
         """The members for a result whose text does without them. A failure to see them does not undo the change."""

@@ -206,9 +206,6 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             advice = "Wait until that maintenance has ended."
             if member.marker is not None and member.marker.is_rolling:
                 advice += " If that run has stopped, continue it on the machine where it was started."
-        elif member.replaced:
-            problem = f"{member.address} does not count: another node runs at its address"
-            advice = "Remove it, and add the new node."
         elif member.cut_off:
             problem = member.absence
             advice = IF_CUT_OFF

@@ -173,7 +173,7 @@ class Restart:
         text += ". Unless its machine is shutting down, restart it yourself, and the run continues."
         if turn.command:
             text += (
-                "\n  Or press Ctrl-C, fix the cause, and run the rolling restart again on this machine, without --yes: "
+                "\nOr press Ctrl-C, fix the cause, and run the rolling restart again on this machine, without --yes: "
                 "it then offers to repeat the command. In a script, --start-over repeats it"
             )
             text += ", but also for the nodes that are done." if self._state.restarted else "."

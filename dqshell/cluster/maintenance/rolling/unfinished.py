@@ -43,7 +43,7 @@ def unfinished_maintenance(members: Members) -> Iterator[Finding]:
             step = f"When it is back, run this here:\n  {_undrain(member.address)}" if age < _MAX_REBOOT_SECONDS else ""
             yield Finding(f"{drained} {ago(age)}, and is not back", step, member.address, Fact.DRAINED)
         elif member.drained and member.online and member.weight != DRAINED_WEIGHT:
-            step = f"If its maintenance is over, then on this machine run: {_undrain(member.address)}"
+            step = f"If its maintenance is over, then on this machine run:\n  {_undrain(member.address)}"
             yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE)
 
 
@@ -63,4 +63,4 @@ def _how_to_continue(state: RunState, in_turn: str) -> Finding:
     command = shell_command("dqshell", "rolling-restart", *words, *state.named)
     if state.has_agent and command.startswith("sudo "):
         command = _SUDO_WITH_AGENT + command.removeprefix("sudo")
-    return Finding(text, f"To continue it on this machine, run: {command}", in_turn, Fact.IN_MAINTENANCE)
+    return Finding(text, f"To continue it on this machine, run:\n  {command}", in_turn, Fact.IN_MAINTENANCE)
