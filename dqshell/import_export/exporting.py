@@ -74,9 +74,7 @@ class TableExport:
             advice = None
             if next(tokens(name), "") in ("SELECT", "WITH"):
                 advice = "A query needs --query before it."
-            elif is_file_name(name):
-                advice = "A file needs -o before it."
-            raise InterfaceError(f"there is no table {name}", advice=advice)
+            raise InterfaceError(f"there is no table {table.shown}", advice=advice)
         self._session = session
         self._console = console
         self._settings = settings

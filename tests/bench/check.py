@@ -46,6 +46,8 @@ GOALS = {
     "csv": [("without its start", "ratio", "<=", 1 * NOISE)],
     # Python's sqlite3 and csv. A script of one's own must not be faster.
     "export": [(f"{table},", "ratio", "<=", 1) for table in ("big", "short")],
+    # A plain import of the same file. Looking for each row may add half.
+    "on_conflict": [(f"{table},", "ratio", "<=", 1.5) for table in ("one key", "two keys")] * 6,
     "round_trips": [
         # These counts are derived from times, so they have half a round trip for noise.
         ("SELECT  ", "", "<=", 5.5),

@@ -183,7 +183,7 @@ def test_import_adds_only_to_a_table_that_is_named(run):
 
 @pytest.mark.parametrize(
     ("words", "table"),
-    [("people.csv staff", "staff"), ("staff people.csv", "staff"), ("people.csv {database}", "people")],
+    [("staff people.csv", "staff"), ("people.csv {database}", "people")],
 )
 def test_a_corrected_import_fills_the_table_that_was_meant(words, table, run):
     [line] = suggested(run(f"import {words}"))

@@ -39,7 +39,10 @@ def chosen_database(call: Call, word: str | None, *usage: str) -> str:
 
 
 def is_database(call: Call, word: str) -> bool:
-    """Whether this is the name of the configured database, of one that was used before, or of a model."""
+    """Whether this is the name of the configured database, of one that was used before, or of a model.
+
+    The answer differs from one home directory to the next. So it may choose a hint, but never an action.
+    """
     return (
         word == configured_database(call)
         or (word.isprintable() and Databases(settings.databases()).has_anywhere(word))
@@ -53,7 +56,8 @@ def typed_options(call: Call, *names: str) -> list[str]:
     for name in names:
         if name in call.values.get(ORDER, ()):
             flag, value = f"--{name.replace('_', '-')}", call.values[name]
-            words += [flag] if value is True else [flag, str(value)]
+            for one in value if isinstance(value, (list, tuple)) else [value]:  # the option may be repeated
+                words += [flag] if one is True else [flag, str(one)]
     return words
 
 

@@ -21,6 +21,7 @@ from ...import_export.importing.tokens import Tokens
 from ...import_export.marks import EXACT, HEADERLESS, set_mark
 from ...output.console import Console
 from ...output.output_file import kind_of
+from ...render.literals import identifier
 from ...render.renderer import Write
 from ...render.settings import Settings
 from ...sql.executor import check_reads
@@ -50,9 +51,10 @@ _UNSUPPORTED_ENDINGS = frozenset(
     """.split()
 )
 _UNSUPPORTED_TEXT_ENDINGS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
-_OPTIONS_TO_REPEAT = (  # the options that a resumed or corrected import must have again
-    "format headers columns skip_lines delimiter quote encoding sheet types null batch on_error reject".split()
-)
+# The options that a resumed or corrected import must have again.
+_OPTIONS_TO_REPEAT = """
+    format headers columns skip_lines delimiter quote encoding sheet types null batch on_conflict on_error reject
+    """.split()
 _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
 
 
@@ -89,11 +91,19 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
     help="a sheet's name or number, or the key of JSON records  [default: the first one]",
 )
 @click.option(
-    "--types", type=one_of("detected|text|numeric"), default="detected", help="the types of a new table's columns"
+    "--types",
+    type=Kind("detected|text|numeric"),
+    multiple=True,
+    help="the types of a new table's columns, or of some: price=numeric,zip=text  [default: detected]",
 )
 @click.option("--null", type=Kind("TEXT"), help="read a field that equals TEXT as NULL")
 @click.option(
     "--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="the number of rows in each transaction"
+)
+@click.option(
+    "--on-conflict",
+    type=one_of("update|ignore"),
+    help="if a row with the record's key exists, update it, or skip the record",
 )
 @click.option(
     "--on-error",
@@ -122,9 +132,10 @@ def import_(
     quote: str | None,
     encoding: str,
     sheet: str,
-    types: str,
+    types: Sequence[str],
     null: str | None,
     batch: int,
+    on_conflict: str | None,
     on_error: str | None,
     reject: str,
 ) -> ExitCode:
@@ -136,6 +147,7 @@ def import_(
     Examples:
       dqshell import people.csv
       dqshell import library books.csv --table books -H
+      dqshell import prices.csv --table books -H --on-conflict update
       generate | dqshell import - --table events -f jsonl --reject bad.jsonl
 
     tsv has the escapes of PostgreSQL's COPY and MySQL. JSON has one object on each line, or is an array of objects.
@@ -146,6 +158,11 @@ def import_(
     you get a warning if that record looks like data. A column is numeric if all its values in the file are numbers as
     SQLite writes them, and TEXT otherwise. If FILE is a pipe, all columns are TEXT.
 
+    With --on-conflict, the file must have all columns of the primary key, or of a unique index. A record with the same
+    values there as a row is a duplicate; NULL equals nothing. ignore skips duplicates, and no other bad record. update
+    sets the file's columns in that row, and keeps the others, also those that an object of JSON leaves out. Nothing is
+    deleted. A record is bad if it matches two rows, or would change a value that a foreign key refers to.
+
     Rows are committed in batches. Each batch is applied exactly once, even if the leader changes. For that, the
     database has a table dqshell_sessions during the import.
 
@@ -154,6 +171,8 @@ def import_(
     options = typed_options(call, *_OPTIONS_TO_REPEAT)
     if len(words) == 3:
         words, table = _without_table(words, table)
+    elif len(words) == 2 and table is None and _are_file_and_table(call, *words):
+        words, table = words[:1], words[1]
     database, file = _database_and_file(call, words, table, options)
     must_be_new = table is None
     if table is None:
@@ -184,6 +203,7 @@ def import_(
         stops=on_error == "stop",
         reject=reject,
         types=types,
+        on_conflict=on_conflict,
     )
 
     def resuming(skip: int) -> str:
@@ -195,6 +215,8 @@ def import_(
     else:
         source = ImportSource.open(file)
     with source, call.session(database, asks=False) as session:
+        if _may_be_two_files(call, words, must_be_new) and _is_empty(session):
+            raise _two_files(call, words[0], None if must_be_new else table, options)
         if must_be_new:
             _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
         warn_of_import(call.console, session, table)
@@ -218,16 +240,50 @@ def _without_table(words: Sequence[str], option: str | None) -> tuple[tuple[str,
     return (database, file), table
 
 
+def _is_data_file(word: str) -> bool:
+    """Whether this is written like a stream or a file of records, whether it exists or not."""
+    return word == "-" or word.startswith(("|", *exporting.OWN_STREAMS)) or exporting.is_file_name(word)
+
+
+def _are_file_and_table(call: Call, first: str, second: str) -> bool:
+    """Whether two arguments are FILE TABLE, because they cannot be DATABASE FILE."""
+    if not call.database or call.database in (first, second):
+        return False
+    if _is_data_file(second) or "/" in second or "." in second:  # such a table needs --table
+        return False
+    return _is_data_file(first) or (_is_readable(first) and not _is_readable(second))
+
+
+def _is_readable(path: str) -> bool:
+    return os.path.exists(path) and not os.path.isdir(path)
+
+
+def _may_be_two_files(call: Call, words: Sequence[str], lacks_table: bool) -> bool:
+    """Whether DATABASE FILE may come from a pattern such as part-*. Such a database is never created."""
+    if len(words) != 2 or words[0] == call.database or not all(map(os.path.isfile, words)):
+        return False
+    first, second = (kind_of(word)[0] if "." in word else "" for word in words)
+    return lacks_table or first in (second, "txt")
+
+
+def _two_files(call: Call, first: str, table: str | None, options: Sequence[str]) -> InterfaceError:
+    options = [*options, *typed_options(call, "skip")]
+    command = _import_command(call.database or "DATABASE", first, table or "TABLE", options)
+    return InterfaceError(
+        "only one file can be imported at a time", advice=f"Import one after another, beginning with:\n  {command}"
+    )
+
+
 def _database_and_file(call: Call, words: Sequence[str], table: str | None, options: Sequence[str]) -> tuple[str, str]:
     """Read the arguments of an import. Raises InterfaceError."""
     command = "import", *typed_options(call, "table", "skip"), *options
     named, file = words if len(words) == 2 else (None, words[0])
-    if named is None and is_database(call, file):
+    if named is None and not _is_readable(file) and is_database(call, file):
         advice = f"Type: {shell_command('dqshell', *command, '--', file, 'FILE')}"
         raise InterfaceError(f"{file!r} is a database; also name the file to import", advice=advice)
-    if named and table is None and all(map(os.path.isfile, words)) and not is_database(call, named):
-        raise InterfaceError("only one file can be imported at a time")
-    if named is not None and are_swapped(file, named):
+    if named and named != call.database and _is_data_file(named) and all(map(_is_readable, words)):
+        raise _two_files(call, named, table, options)
+    if named is not None and (are_swapped(file, named) or (named == "-" and not _is_readable(file))):
         if table is None and not is_database(call, file):  # FILE TABLE, as for .import
             raise wrong_order(file, named, *command, "--table", file, "--", call.database or "DATABASE", named)
         raise wrong_order(file, named, *command, "--", file, named)
@@ -257,7 +313,7 @@ def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Se
     if not session.is_missing() and TargetTable(session, plan.table).ordinary_columns() is not None:
         command = _import_command(database, plan.file, plan.table, options)
         raise InterfaceError(
-            f"the table {plan.table} already exists, so nothing was imported",
+            f"the table {identifier(plan.table)} already exists, so nothing was imported",
             advice=f"To add the rows to it, run: {command}",
         )
 
@@ -321,6 +377,7 @@ def export(
     gets the permissions that the umask allows, and a replaced file keeps its own. With --private, only its owner can
     read it.
     """
+    typed_words = words if output is None else ()
     if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
         words, output = words[:-1], words[-1]
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
@@ -345,6 +402,7 @@ def export(
         if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
             command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
             raise InterfaceError(f"there is no table {table}", advice=f"Type: {command}")
+        _check_last_word(call, session, typed_words, table)
         if table is None:
             export = partial(exporting.export_query, session, console, str(query), settings)
         else:
@@ -365,7 +423,30 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
     if not words or not (words[-1] == "-" or exporting.is_file_name(words[-1])):
         return False
     without_database = 1 if has_source else 2
-    return len(words) > without_database or (len(words) == without_database and not is_database(call, words[0]))
+    if len(words) != without_database:
+        return len(words) > without_database
+    return words[-1] == "-" or (bool(call.database) and words[0] != call.database)
+
+
+def _check_last_word(call: Call, session: Session, words: Sequence[str], table: str | None) -> None:
+    """If there is nothing to export, raise InterfaceError with the other reading of a word such as sales.csv."""
+    if not words or not exporting.is_file_name(words[-1]):
+        return
+    *others, last = words
+    options = typed_options(call, "table", "query", "format", "headers", "private")
+    is_empty = _is_empty(session)
+    if not is_empty and (table is None or TargetTable(session, table).ordinary_columns() is not None):
+        return
+    problem = f"there is no database {session.database!r}"
+    if table is not None and not is_empty:
+        problem = f"there is no table {identifier(table)}"
+    if last in (table, session.database):
+        arguments = ["DATABASE", *others] if is_empty else [*others, "TABLE"]
+        command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
+        raise InterfaceError(problem, advice=f"A file needs -o before it:\n  {command}")
+    if others == [table] and is_database(call, others[0]):
+        command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
+        raise InterfaceError(problem, advice=f"If that is the database, run:\n  {command}")
 
 
 def _database_and_table(

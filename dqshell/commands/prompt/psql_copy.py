@@ -100,7 +100,9 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     schema, name = schema_and_name(target)
     table = TargetTable(session, name, schema)
     if session.is_missing() or table.columns() is None:
-        console.warning(f"there is no table {name}; unlike psql, dqshell creates it, and line 1 names its columns")
+        console.warning(
+            f"there is no table {table.shown}; unlike psql, dqshell creates it, and line 1 names its columns"
+        )
         shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
         return
     loading = Loading(table, int(console.settings.headers), None)
@@ -118,7 +120,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     if not is_in_transaction:
         shell.position.if_interrupted = lambda: interrupted_behind(r"\copy")
     if not shell.reads_script:
-        console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {name}")
+        console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {table.shown}")
 
 
 def _load(loading: Loading, table: TargetTable, source: ImportSource, console: Console) -> None:

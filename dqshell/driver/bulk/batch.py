@@ -92,6 +92,10 @@ class InsertStatement(BulkWork):
         """The statement for this many rows."""
         return self._before + ",".join(map(self._row, range(rows))) + self._behind
 
+    def samples(self) -> list[tuple[str, int]]:
+        """Statements that must compile for any row to succeed, each with the number of its parameters."""
+        return [(self.sql(1), self.width)]
+
     def _row(self, number: int) -> str:
         values = ["?"] * self.width
         for place, default in self._defaults.items():

@@ -24,6 +24,7 @@ from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
 from .batch import BadRow, Batch, InsertStatement, Rejected, Row
+from .merge import Merge, MergeStatement
 from .pack import Pack, size_of
 
 _log = Logger(__name__)
@@ -41,7 +42,7 @@ class Bulk:
 
     `table` and `columns` are SQL, quoted if necessary. Without `columns`, each row has `width` values, one for each
     column. `around`: the SQL before and after the rows, instead of `table` and `columns`. `defaults`: by position,
-    the SQL that replaces the value DEFAULT in a row.
+    the SQL that replaces the value DEFAULT in a row. `merge` replaces all of these, for rows that the table may have.
 
     `rows` and `size` (in bytes) limit a batch. A batch with bad rows is applied in several transactions. `reject` is
     called for each row that cannot be inserted, after its transaction is applied. Without `reject`, the first such row
@@ -51,7 +52,8 @@ class Bulk:
     Counters:
 
         applied     rows that are certainly in the table, or went through the view if it `is_view`
-        settled     applied rows, rejected rows, and rows ignored by a conflict clause or a trigger
+        not_new     good rows that were not inserted, because of `merge`, a conflict clause or a trigger
+        settled     both of these, and rejected rows
         pending     rows that wait to be sent
         doubtful    rows after the settled ones whose COMMIT had no answer
         stopped_at  the bad row that raised the error
@@ -72,6 +74,7 @@ class Bulk:
         width: int = 0,
         around: tuple[str, str] | None = None,
         defaults: Mapping[int, str] | None = None,
+        merge: Merge | None = None,
         rows: int = MAX_BATCH_ROWS,
         size: int = MAX_BATCH_BYTES,
         reject: Callable[[Rejected], object] | None = None,
@@ -79,7 +82,7 @@ class Bulk:
         is_view: bool = False,
         meanwhile: Callable[[], bool] | None = None,
     ) -> None:
-        self.applied = self.settled = self.pending = self.doubtful = 0
+        self.applied = self.not_new = self.settled = self.pending = self.doubtful = 0
         self.stopped_at: Rejected | None = None
         self._careless = careless
         self._is_view = is_view
@@ -87,7 +90,10 @@ class Bulk:
         if around is None:
             names = f"({','.join(columns)})" if columns else ""
             around = f"INSERT INTO {table}{names} VALUES", ""
-        self._insert = InsertStatement(around, len(columns) or width, meanwhile, defaults or {})
+        if merge is None:
+            self._insert = InsertStatement(around, len(columns) or width, meanwhile, defaults or {})
+        else:
+            self._insert = MergeStatement(merge, meanwhile)
         self._meanwhile = meanwhile
         self._most_rows = max(rows, 1)
         self._most_bytes = size
@@ -99,11 +105,14 @@ class Bulk:
 
     def check(self) -> None:
         """Compile the statement without running it, to find errors that affect all rows. Raises Error."""
-        sql, params = f"EXPLAIN {self._insert.sql(1)}", [None] * self._insert.width
+        for sql, parameters in self._insert.samples():
+            self._explain(sql, [None] * parameters)
+
+    def _explain(self, sql: str, params: Row) -> None:
         attempts = Attempts(self._session.retry_rule, is_short=True)  # EXPLAIN runs nothing
         while True:
             try:
-                for _ in self._session.run(sql, params).pages:
+                for _ in self._session.run(f"EXPLAIN {sql}", params).pages:
                     pass
                 return
             except ReadCutOff as error:
@@ -224,7 +233,9 @@ class Bulk:
         Without `reject`, it raises the error of the first bad row.
         """
         # SQLite does not count the rows that the trigger of a view inserts.
-        self.applied += batch.sent if self._is_view else batch.inserted
+        inserted = batch.sent if self._is_view else batch.inserted
+        self.applied += inserted
+        self.not_new += batch.sent - inserted
         self.settled += self._settled_rows(batch)
         for rejected in batch.rejected():
             if self._reject is None:

@@ -22,6 +22,7 @@ from ...errors import DataError, InterfaceError
 from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold
+from ...system.shell_command import shell_command
 from ..marks import EXACT, HEADERLESS, has_mark
 from .delimited import OpenFields
 from .first_record import field_texts
@@ -31,7 +32,16 @@ from .plan import DETECTED, ImportPlan
 from .reading import open_records
 from .records import Record, Records
 from .source import ImportSource
-from .table import ColumnTypes, TargetTable, check_number, column_names, column_types, create_table, is_number
+from .table import (
+    ColumnTypes,
+    TargetTable,
+    check_number,
+    column_names,
+    column_types,
+    create_table,
+    is_number,
+    is_quantity,
+)
 
 Columns = list[tuple[str, str]]  # names and declared types
 
@@ -46,6 +56,7 @@ _IF_IT_IS_A_ROW = (
 _NAME_THEM = "Create the table first, or name its columns with --columns NAME,..."
 _SAMPLE_OBJECTS = 1000  # objects whose keys become the first columns
 _MAX_LISTED_COLUMNS = 20
+_MAX_EXPLAINED_COLUMNS = 5
 
 
 class ColumnChoice:
@@ -101,11 +112,34 @@ class ColumnChoice:
         if isinstance(first[1], OpenFields):  # a bad record, which is reported when it is loaded
             return known, [first]
         names = field_texts(records.fields(first))
-        if not _are_columns(names, known) or has_mark(source.path, HEADERLESS):
+        if has_mark(source.path, HEADERLESS):
+            return known, [first]
+        if not _are_columns(names, known):
+            if not self._plan.skip:
+                self._warn_of_header(first[0], names, known)
             return known, [first]
         self._console.caveat("the first record names the columns, so it is not imported, as with -H")
         self.has_found_header = True
         return self._columns_named(known, names, source), []
+
+    def _warn_of_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
+        """Warn if at least half of the fields of the first row are names of columns."""
+        columns = {fold(name): name for name, _ in known}
+        if not fields or 2 * len(columns.keys() & map(fold, fields)) < len(fields):
+            return
+        unnamed = [name for name in columns.values() if fold(name) not in map(fold, fields)]
+        other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(columns) else "NAME"
+        names = ",".join(columns.get(fold(field), other) for field in fields)
+        warning = (
+            f"line {line} looks like a header, but does not match the columns of {self._table.shown}. "
+            "It is read as a row, and all fields go into the columns by position"
+        )
+        hint = (
+            "If it is a header, check the rows that this import writes. To read the file by its header, use:\n"
+            f"  {shell_command('--skip', '1', '--columns', names)}"
+        )
+        self._console.tell("warning", warning, shown=True)
+        self._console.tell("hint", hint, shown=True)
 
     def _columns_named(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
         """Return the columns with these names, or all columns if there are no names. Creates a missing table."""
@@ -118,7 +152,7 @@ class ColumnChoice:
         missing = [name for name in names if fold(name) not in by_name]
         if missing:
             raise InterfaceError(
-                f"the table {self._plan.table} has no column {', '.join(map(repr, missing))}",
+                f"the table {self._table.shown} has no column {', '.join(map(repr, missing))}",
                 advice=f"Its columns are: {', '.join(name for name, _ in known)}.",
             )
         folded = [fold(name) for name in names]
@@ -130,7 +164,7 @@ class ColumnChoice:
         """Create the table. With `by_record`, the names come from a record, which the next run must skip."""
         check_number(len(names))
         names, _ = column_names(names)
-        types, obstacles = self._types(len(names), source, by_record or self._plan.header)
+        types, obstacles = self._types(names, source, by_record or self._plan.header)
         statement = create_table(self._table.sql, names, types)
         if by_record:
             self._loading.create_table(statement)
@@ -138,41 +172,58 @@ class ColumnChoice:
             self._table.session.run(statement)
         self.has_created_table = True
         columns = _describe_columns(names, types)
-        if self._plan.types == DETECTED and "TEXT" in types and not source.path:
-            columns += ", all TEXT, because a pipe cannot be read ahead (for numbers, use --types numeric)"
-        self._console.notice(f"the table {self._plan.table} was created, with {columns}")
+        is_detected = self._plan.types == DETECTED and not self._plan.named_types
+        if is_detected and "TEXT" in types and not source.path:
+            columns += ", all TEXT, because a pipe cannot be read ahead (for numbers, use `--types NAME=numeric`)"
+        self._console.notice(f"the table {self._table.shown} was created, with {columns}")
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
-        elif self._plan.types == DETECTED and not set(types) <= {"TEXT", ""}:
+        elif is_detected and not set(types) <= {"TEXT", ""}:
             self._console.notice("the types are guessed; to keep digits as texts, use --types text")
         return list(zip(names, types, strict=True))
 
     def _explain_texts(self, obstacles: dict[str, str]) -> None:
         """Say why these columns of numbers are TEXT, in which max() and > give answers that few would expect."""
-        notice = self._console.notice
-        for name, value in islice(obstacles.items(), _MAX_LISTED_COLUMNS):
+        sentences = []
+        for name, value in islice(obstacles.items(), _MAX_EXPLAINED_COLUMNS):
             reason = "would change as a number" if is_number(value) else "is not a number"
-            notice(f"the column {name} is TEXT, because {reprlib.repr(value)} {reason}")
-        if len(obstacles) > _MAX_LISTED_COLUMNS:
-            notice(f"{len(obstacles)} columns in all are TEXT for such reasons")
-        remedies = []
-        if any(map(is_number, obstacles.values())):
-            remedies.append("--types numeric, which converts all columns")
+            sentences.append(f"{name} is TEXT, because {reprlib.repr(value)} {reason}")
+        if len(obstacles) > _MAX_EXPLAINED_COLUMNS:
+            sentences.append(f"{len(obstacles)} columns in all are TEXT for such reasons")
+        notice = f"the column {'; '.join(sentences)}"
         if not all(map(is_number, obstacles.values())):
-            remedies.append("--null TEXT, if a text stands for NULL")
-        notice(
-            "as TEXT, '9' is greater than '10'; for numbers, drop the table and use the import subcommand with "
-            + ", and with ".join(remedies)
-        )
+            notice += ". If a text stands for NULL, name it with `--null TEXT`"
+        if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
+            types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
+            again = "import again" if self._loading.resuming else "use the import subcommand"
+            notice += f". As TEXT, '9' is greater than '10'. For numbers, drop the table and {again} with:\n"
+            notice += f"  {shell_command('--types', types)}"
+        self._console.notice(notice)
 
-    def _types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
-        """Return the types for the columns of a new table. To detect them, the file is read once in advance."""
+    def _types(self, names: Sequence[str], source: ImportSource, has_header: bool) -> ColumnTypes:
+        """Return the types for the columns of a new table. Raises InterfaceError if --types names another column."""
+        plan = self._plan
+        wanted = dict.fromkeys(map(fold, names), plan.types if plan.form.has_only_texts else DETECTED)
+        for name, kind in plan.named_types.items():
+            if fold(name) not in wanted:
+                advice = f"Its columns are: {', '.join(names)}."
+                raise InterfaceError(f"--types: the file has no column {name!r}", advice=advice)
+            wanted[fold(name)] = kind
+        if DETECTED not in wanted.values():
+            return ColumnTypes([kind.upper() for kind in wanted.values()], {})
+        types, obstacles = self._detect_types(len(names), source, has_header)
+        for place, kind in enumerate(wanted.values()):
+            if kind != DETECTED:
+                types[place] = kind.upper()
+                obstacles.pop(place, None)
+        return ColumnTypes(types, obstacles)
+
+    def _detect_types(self, width: int, source: ImportSource, has_header: bool) -> ColumnTypes:
+        """Read the file once in advance."""
         plan = self._plan
         if not plan.form.has_only_texts:
             return ColumnTypes([""] * width, {})  # without a type, numbers stay numbers
-        if plan.types == "numeric":
-            return ColumnTypes(["NUMERIC"] * width, {})
-        if plan.types != DETECTED or not source.path:  # a pipe can be read only once
+        if not source.path:  # a pipe can be read only once
             return ColumnTypes(["TEXT"] * width, {})
         has_gaps = plan.form.has_gaps and plan.null is None and not has_mark(source.path, EXACT)
         known_width = 0 if has_header else width
@@ -202,13 +253,13 @@ class ColumnChoice:
                 names.update((fold(name), name) for name in value if fold(name) not in names)
             elif not names:
                 raise InterfaceError(
-                    f"there is no table {self._plan.table}, and arrays do not name columns", advice=_NAME_THEM
+                    f"there is no table {self._table.shown}, and arrays do not name columns", advice=_NAME_THEM
                 )
         if not names:
             raise InterfaceError(
-                f"there is no table {self._plan.table}, and the first object names no columns", advice=_NAME_THEM
+                f"there is no table {self._table.shown}, and the first object names no columns", advice=_NAME_THEM
             )
-        self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._plan.table}")
+        self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._table.shown}")
         return self._create(list(names.values()), source)
 
 

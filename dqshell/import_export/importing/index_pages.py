@@ -1,4 +1,4 @@
-"""Estimate what an import writes beside its rows: the pages of the table's indexes.
+"""Estimate what an import writes beside its rows: the pages of the table's indexes, and of the rows that it updates.
 
 Unless the file is sorted by an index, each batch changes pages all over it. So a file of a few megabytes can be a large
 load (see driver/sessions/large_loads.py).
@@ -21,7 +21,9 @@ _ENTRIES_PER_PAGE = 60  # in a page of an index; with UUIDs as keys, 110,000 row
 class IndexPages:
     """Follows the rows that go into one table."""
 
-    def __init__(self, table: TargetTable) -> None:
+    def __init__(self, table: TargetTable, updates: bool = False) -> None:
+        self._updates = updates
+        self._old_pages = 0  # the most that can have rows to update
         self._table = table
         self._rows = 0  # in the table; until `_indexes` is known, only ours
         self._indexes: int | None = None
@@ -36,7 +38,8 @@ class IndexPages:
             self._indexes = self._look()
         # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
         pages_for_a_row = min(self._rows / _ENTRIES_PER_PAGE / MAX_BATCH_ROWS, 1.0)
-        return rows * self._indexes * pages_for_a_row * CHANGED_PAGE_BYTES
+        updated_pages_for_a_row = min(self._old_pages / MAX_BATCH_ROWS, 1.0)
+        return rows * (self._indexes * pages_for_a_row + updated_pages_for_a_row) * CHANGED_PAGE_BYTES
 
     def _look(self) -> int:
         """Return the number of indexes, and add the rows that the table has."""
@@ -44,6 +47,9 @@ class IndexPages:
         query = partial(ask, session)
         with session.own_reads():
             indexes = len(SchemaReader(query).indexes(name))
-            if indexes:
-                self._rows += table_rows(query, name)
+            old_rows = table_rows(query, name) if indexes or self._updates else 0
+            if self._updates:
+                [(pages,)] = query("PRAGMA page_count")
+                self._old_pages = min(int(str(pages)), old_rows)
+        self._rows += old_rows
         return indexes

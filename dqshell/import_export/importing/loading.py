@@ -58,6 +58,7 @@ class Loading:
         # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
         self.added: Callable[[str], object] | None = None
         self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
+        self.updates = False  # whether a record that is not new changes its row
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
         # Rejected records, each with the number of rows that must be settled before it is reported.
@@ -72,7 +73,7 @@ class Loading:
         try:
             self._table.session.run(statement)
         except Error as error:
-            table = self._table.name
+            table = self._table.shown
             advice = f"run the import with --skip {self.skipped + 1}"
             if error.outcome is Outcome.APPLIED:  # an interrupt came after the statement
                 created = Partial(done=f"the table {table} was created")
@@ -109,7 +110,7 @@ class Loading:
 
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
-        load, index_pages = table.session.load, IndexPages(table)
+        load, index_pages = table.session.load, IndexPages(table, self.updates)
         try:
             with load.running(source.total - source.size):
                 for chunk in chunks:
@@ -194,6 +195,12 @@ class Loading:
             self._waiting.popleft()  # only now, for the same reason
 
     @property
+    def imported(self) -> int:
+        """How many records have certainly become a row, or have updated one."""
+        assert self.bulk is not None
+        return self.bulk.applied + (self.bulk.not_new if self.updates else 0)
+
+    @property
     def is_complete(self) -> bool:
         """Whether an interrupt now would be too late."""
         return self._has_read_all and self.bulk is not None and self.done(self.bulk.settled) == self.read
@@ -214,9 +221,9 @@ class Loading:
         """A copy of the error that says how far the loading came, and how to resume it."""
         applied = settled = doubtful = 0
         if self.bulk is not None:
-            applied, settled, doubtful = self.bulk.applied, self.bulk.settled, self.bulk.doubtful
+            applied, settled, doubtful = self.imported, self.bulk.settled, self.bulk.doubtful
         advice = self._how_to_resume(error, settled, doubtful)
-        imported = f"{counted(applied, 'row')} certainly imported into {self._table.name}"
+        imported = f"{counted(applied, 'row')} certainly imported into {self._table.shown}"
         # Records that were skipped count as progress, too: the first one may have created the table.
         if self.done(settled) + doubtful == 0:
             return error.amended(detail=imported, advice=advice, stays=False)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
 
 from ...driver.bulk.insert import MAX_BATCH_ROWS
@@ -11,6 +12,20 @@ from .dialect import Form
 from .reading import form_of
 
 DETECTED = "detected"
+_TYPE = re.compile(r"(?is) *(?:(.+?) *= *)??(detected|text|numeric) *(?:,|$)")  # a name may have commas
+
+
+def _read_types(options: Sequence[str]) -> dict[str, str]:
+    """The type that --types gives each column; under "", that of all others. Raises InterfaceError."""
+    types = {"": DETECTED}
+    for option in options:
+        if not option or _TYPE.sub("", option):
+            raise InterfaceError(
+                f"--types: expected detected, text or numeric, not {option!r}",
+                advice="For single columns, write `--types price=numeric,postcode=text`.",
+            )
+        types.update((name, kind.lower()) for name, kind in _TYPE.findall(option))
+    return types
 
 
 class ImportPlan:
@@ -29,7 +44,8 @@ class ImportPlan:
         batch: int = MAX_BATCH_ROWS,
         stops: bool = True,
         reject: str = "",
-        types: str = DETECTED,
+        types: Sequence[str] = (),
+        on_conflict: str | None = None,
     ) -> None:
         self.file = file
         self.table = table
@@ -42,7 +58,10 @@ class ImportPlan:
         self.batch = batch  # rows that are committed together
         self.stops = stops  # a bad record ends the import
         self.reject = reject  # a file for bad records; with `skip`, they are appended to it
-        self.types = types  # of the columns of a new table, if the file has none: text, numeric, or detected
+        self.named_types = _read_types(types)  # of single columns of a new table: text, numeric, or detected
+        self.types = self.named_types.pop("")  # of its other columns, if the file has no types
+        self.on_conflict = on_conflict  # update or ignore; without it, a duplicate is a bad record
+        self.updates = on_conflict == "update"
         if not table:
             raise InterfaceError("the table has no name")
         if header and columns:

@@ -15,17 +15,19 @@ from ...sqltext.quoting import quoted
 from ...wording import counted, listed, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
+from .conflicts import Conflicts
 from .json_records import UnknownKeys
 from .loading import Loading
 from .plan import DETECTED, ImportPlan
 from .reading import open_records
-from .records import Records
+from .records import Record, Records
 from .rejects import RejectFile
 from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, drop_if_empty
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
+_DUPLICATE = "UNIQUE constraint failed"
 _GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference cycles, which rows do not have
 
 
@@ -46,6 +48,7 @@ class Import:
         self._loading = Loading(self._table, plan.skip, reject)
         self._loading.resuming = resuming
         self._choice = ColumnChoice(plan, self._table, self._loading, console)
+        self._conflicts: Conflicts | None = None
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
         self._rejected = 0
@@ -75,6 +78,10 @@ class Import:
         known = None  # the columns of the table, if it exists
         if not self._session.is_missing():
             known = self._table.ordinary_columns()
+        if plan.on_conflict:
+            self._conflicts = Conflicts(self._table, plan)
+        if known is not None and plan.named_types and not plan.skip:
+            self._console.caveat(f"--types has no effect, because the table {self._table.shown} exists already")
         has_header = plan.header or (known is None and not plan.columns)
         records = self._open(source, known or [], has_header)
         if has_header:
@@ -83,6 +90,16 @@ class Import:
             columns, already_read = self._choice.without_header(records, known, source)
         if columns is None:
             return
+        if self._conflicts and plan.form.is_json and not plan.columns:
+            already_read = self._conflicts.check_objects(already_read, records)
+        self._load(source, records, columns, already_read)
+
+    def _load(self, source: ImportSource, records: Records, columns: Columns, already_read: list[Record]) -> None:
+        plan = self._plan
+        merge = None
+        if self._conflicts:
+            merge = self._conflicts.merge([name for name, _ in columns])
+            self._loading.updates = bool(merge.updated)
         required: frozenset[str] = frozenset()
         if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
             required = self._table.required
@@ -90,11 +107,20 @@ class Import:
         if plan.form.is_json:  # only there can a record leave out a column
             declared = self._table.defaults
             defaults = {place: declared[name] for place, (name, _) in enumerate(columns) if name in declared}
-        rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, defaults)
+        # An update keeps each column that a record leaves out, whether it has a default or not.
+        optional = range(len(columns)) if merge and plan.form.is_json else defaults
+        rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, optional)
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
         self._loading.run(
-            rows, source, self._console, plan.batch, columns=selected, defaults=defaults, is_view=self._table.is_view
+            rows,
+            source,
+            self._console,
+            plan.batch,
+            columns=selected,
+            defaults=defaults,
+            merge=merge,
+            is_view=self._table.is_view,
         )
 
     def _open(self, source: ImportSource, known: Columns, has_header: bool) -> Records:
@@ -135,8 +161,13 @@ class Import:
         self._report_oddities(rows)
         speed = f"in {seconds:.1f} s"
         if seconds >= 1:
-            speed += f" ({bulk.applied / seconds:,.0f} a second)"
-        summary = f"{counted(bulk.applied, 'row')} imported into {self._plan.table} {speed}"
+            speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
+        summary = f"{counted(self._loading.imported, 'row')} imported into {self._table.shown} {speed}"
+        if self._conflicts:
+            fate = "updated" if self._loading.updates else "already there"
+            summary += f": {bulk.applied:,} new, {bulk.not_new:,} {fate}"
+            if self._conflicts.has_ignoring_trigger and bulk.not_new:
+                summary += " or ignored by a trigger"
         if self._rejected:
             summary += f", {self._rejected:,} rejected"
         if self._rejected > _MAX_SHOWN_RECORDS and not self._plan.reject:
@@ -189,13 +220,17 @@ class Import:
             # Only a table that this import has created gets new columns by itself.
             adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
             error = error.amended(advice=f"{error.advice} To import that line, first run:\n{adding}".lstrip())
+        if error.reason.startswith(_DUPLICATE) and not (self._conflicts or self._table.is_view):
+            how = "add" if self._loading.resuming else "use the import subcommand with"
+            advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
+            error = error.amended(advice=f"{error.advice}\n{advice}".lstrip())
         if line := self._rejects.first_missing:
             error = error.amended(detail=f"records rejected from line {line} on are missing in {self._plan.reject}")
         return error
 
     def _without_table(self, error: Error) -> Error:
         """Drop a table that was created in vain, and return the error to report. The next run creates it again."""
-        table = self._plan.table
+        table = self._table.shown
         try:
             if drop_if_empty(self._session, self._table.sql):
                 return error.amended(detail=f"nothing was imported, and the table {table} was dropped again")

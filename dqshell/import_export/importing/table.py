@@ -14,6 +14,7 @@ from ...driver import Session, Value
 from ...driver.bulk.batch import MAX_PARAMS
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
+from ...render.literals import identifier
 from ...render.values import real_text
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
@@ -54,6 +55,7 @@ class TargetTable:
 
     def __init__(self, session: Session, name: str, schema: str = "") -> None:
         self.name = name
+        self.shown = identifier(name)  # in messages, from which it may be copied into SQL
         self.sql = quoted(name)  # its name in statements
         if schema:
             self.sql = f"{quoted(schema)}.{self.sql}"
@@ -136,11 +138,22 @@ _TYPES = {
     frozenset((_INTEGER, _FRACTION)): "NUMERIC",
 }
 _NUMBER = re.compile(r" *[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)? *")
+# Digits that a number would lose, as in a postcode, a telephone number or a long account number.
+_CODE = re.compile(r" *(?:-?0[0-9]|\+[0-9]+ *$|[-+]?[0-9]{19}|[-+]?(?=[0-9]*\.)[0-9.]{18,}[1-9])")
 
 
 def is_number(text: str) -> bool:
     """Whether a numeric column would store this text as a number."""
     return _NUMBER.fullmatch(text) is not None
+
+
+def is_quantity(text: str) -> bool:
+    """Whether a numeric column would only change the notation of this text, as from 12.50 to 12.5."""
+    return is_number(text) and not _is_code(text)
+
+
+def _is_code(text: str) -> bool:
+    return _CODE.match(text) is not None and _notation(text) == _NONE
 
 
 class ColumnTypes(NamedTuple):
@@ -162,7 +175,7 @@ def column_types(
     """
     count = 0
     columns: list[dict[str, str]] = [{} for _ in range(width)]  # the notations in each, with an example
-    obstacles = {}
+    obstacles: dict[int, str] = {}
     for fields in _fields(records, width):
         raise_if_interrupted()
         has_gaps = has_gaps and None not in fields
@@ -173,7 +186,12 @@ def column_types(
                 notations |= _notations(texts)
                 if _NONE in notations and (had_numbers or _are_mostly_numbers(texts)):
                     obstacles[place] = notations[_NONE]
-        if all(_NONE in notations for notations in columns):
+        # A column will be advised as numeric unless a code is found in it, however late.
+        quantities = [place for place, value in obstacles.items() if is_quantity(value)]
+        for place in quantities:
+            codes = (field for field in fields[place::width] if field and field != null and _is_code(field))
+            obstacles[place] = next(codes, obstacles[place])
+        if not quantities and all(_NONE in notations for notations in columns):
             break
         count += len(fields) // width
         seen(count)

@@ -152,10 +152,13 @@ class Cluster:
         """Repeat SQL until it succeeds. It must be harmless to apply it twice."""
         self._persist(lambda client: client.execute(sql))
 
+    def query(self, sql: str) -> list[Row]:
+        return self._persist(lambda client: client.query(sql))
+
     def tags(self) -> list[str]:
         """The tags in `events`. After a commit, no earlier write can still arrive."""
         self.execute("REPLACE INTO marker VALUES (1, random())")
-        return [str(tag) for (tag,) in self._persist(lambda client: client.query("SELECT tag FROM events"))]
+        return [str(tag) for (tag,) in self.query("SELECT tag FROM events")]
 
     def install(self) -> None:
         """`events` has no unique key, so that a repeated write shows."""

@@ -1,0 +1,165 @@
+"""Decide what `--on-conflict` does with a record, as the steps of a Merge (see driver/bulk/merge.py).
+
+Only the keys count for which the file has all columns. They are tried in turn, and the first that finds a row decides.
+If the record has another row's value for a second key, the update violates that key, and the record is a bad one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from itertools import islice, pairwise
+
+from ...driver.bulk.batch import DEFAULT
+from ...driver.bulk.merge import Merge, incoming_value
+from ...errors import DataError, InterfaceError
+from ...render.literals import identifier
+from ...sqltext.quoting import fold, quoted, text_literal
+from ...sqltext.schema import SchemaReader
+from ...sqltext.tokens import tokens
+from .json_records import parse
+from .keys import Key, TableKeys
+from .plan import ImportPlan
+from .records import Record, Records
+from .table import TargetTable, ask
+
+_SAMPLE_OBJECTS = 1000  # of JSON, among which one must have a key
+_ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
+_NEXT_RECORD = "SELECT RAISE(IGNORE)"
+
+
+class Conflicts:
+    """The table of an import with --on-conflict. Raises InterfaceError if it has no key."""
+
+    def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
+        self._target = target
+        self._plan = plan
+        schema = SchemaReader(partial(ask, target.session))
+        table = None if target.session.is_missing() else schema.table(target.name)
+        if table is None:
+            raise InterfaceError(
+                f"--on-conflict needs a table with a key, but there is no table {target.shown}",
+                advice="Create it first, with a primary key or a unique column.",
+            )
+        objects = schema.objects(table=target.name)
+        if not any(entry.is_stored_table for entry in objects):
+            raise InterfaceError(f"--on-conflict needs a key, but {target.shown} is a view or a virtual table")
+        self._table = table
+        self._keys = TableKeys(table, schema.indexes(target.name), objects)
+        if not self._keys.keys:
+            raise InterfaceError(
+                f"--on-conflict needs a key, but {target.shown} has no primary key or unique column",
+                advice="To say which column identifies a row, run this SQL first:\n"
+                f"  CREATE UNIQUE INDEX {identifier(f'{target.name}_key')} ON {target.shown} (COLUMN);",
+            )
+        self._children = schema.foreign_keys_to(target.name)
+        self.has_ignoring_trigger = any(("(", "IGNORE") in pairwise(tokens(entry.sql)) for entry in objects)
+        # A table's own ON CONFLICT would delete rows, or hide bad records. But OR ABORT also overrules the statements
+        # in its triggers, so it is used only where it is needed.
+        is_lenient = any(
+            entry.definition.conflict_actions & {"REPLACE", "IGNORE"} for entry in objects if entry.kind == "table"
+        )
+        self._or_abort = " OR ABORT" if is_lenient else ""
+
+    def check_objects(self, already_read: list[Record], records: Records) -> list[Record]:
+        """Read JSON up to the first record with a key, and return all that were read. Raises InterfaceError."""
+        sample = list(already_read)
+        if any(map(self._has_key, sample)):
+            return sample
+        for record in islice(records, _SAMPLE_OBJECTS):
+            sample.append(record)
+            if self._has_key(record):
+                return sample
+        if sample:
+            raise self._no_key("If only later records have one, name all columns with `--columns NAME,...`.")
+        return sample
+
+    def _has_key(self, record: Record) -> bool:
+        try:
+            value = parse(record[1]) if isinstance(record[1], str) else record[1]
+        except DataError:  # the import says what is wrong with it
+            return True
+        return not isinstance(value, dict) or bool(self._covered_by(list(value)))
+
+    def _covered_by(self, columns: Sequence[str]) -> list[Key]:
+        given = set(map(fold, columns))
+        return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
+
+    def _no_key(self, advice: str = "") -> InterfaceError:
+        keys = dict.fromkeys(" and ".join(key.columns) for key in self._keys.keys)
+        return InterfaceError(
+            f"the file covers no key of {self._target.shown}, so nothing was imported",
+            advice=f"To find a row, --on-conflict needs {', or '.join(keys)}. {advice}".rstrip(),
+        )
+
+    def merge(self, columns: Sequence[str]) -> Merge:
+        """Prepare the session for records with these columns. Raises InterfaceError if they cover no key."""
+        keys = self._covered_by(columns)
+        if not keys:
+            raise self._no_key()
+        table = self._target.sql
+        given = {name: incoming_value(place) for place, name in enumerate(columns)}
+        new_row = self._new_row(given)
+        steps: list[str] = []
+        updated: dict[str, str] = {}
+        for key in keys:
+            match = self._keys.match(key, new_row)
+            if self._plan.form.is_json:
+                match += "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
+            changes = self._changes(key, given) if self._plan.updates else {}
+            updated |= changes
+            steps += self._steps_for_existing_row(match, changes)
+        names = list(map(quoted, columns))
+        values = ", ".join(new_row[name] for name in columns)
+        steps.append(f"INSERT{self._or_abort} INTO {table} ({', '.join(names)}) VALUES ({values})")
+        if self.has_ignoring_trigger:
+            steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
+        ask(self._target.session, "PRAGMA temp_store=MEMORY")
+        return Merge(table, names, list(map(quoted, updated)), steps)
+
+    def _new_row(self, given: dict[str, str]) -> dict[str, str]:
+        """The value of each column if the record is inserted."""
+        row = {column.name: "NULL" for column in self._table.writable_columns} | self._table.defaults
+        return row | {name: self._unless_absent(value, row[name]) for name, value in given.items()}
+
+    def _changes(self, key: Key, given: dict[str, str]) -> dict[str, str]:
+        """The values for a row that this key has found. Setting the key itself would cost a search for children."""
+        changes = {}
+        for name, value in given.items():
+            if key.fixes(name):
+                continue
+            changes[name] = self._unless_absent(value, quoted(name))
+            if name in self._table.primary_key:  # a record with an empty id leaves the choice to the table
+                changes[name] = f"ifnull({changes[name]}, {quoted(name)})"
+        return changes
+
+    def _unless_absent(self, value: str, otherwise: str) -> str:
+        if not self._plan.form.is_json:
+            return value
+        return f"CASE {value} WHEN {_ABSENT} THEN {otherwise} ELSE {value} END"
+
+    def _steps_for_existing_row(self, match: str, changes: dict[str, str]) -> Iterator[str]:
+        table = self._target.sql
+        if changes:
+            yield from self._refusals_of_cascades(match, changes)
+            assignments = ", ".join(f"{quoted(name)} = {value}" for name, value in changes.items())
+            yield f"UPDATE{self._or_abort} {table} SET {assignments} WHERE {match}"
+            yield f"{_NEXT_RECORD} WHERE changes()"
+        if not changes or self.has_ignoring_trigger:
+            yield f"{_NEXT_RECORD} FROM {table} WHERE {match}"
+
+    def _refusals_of_cascades(self, match: str, changes: dict[str, str]) -> Iterator[str]:
+        """Steps that fail if the update would change other rows through ON UPDATE. SQLite checks other foreign keys."""
+        table = self._target.sql
+        for key in self._children:
+            changed = [name for name in changes if fold(name) in map(fold, key.parent_columns)]
+            if not changed or not key.fits_parent or key.on_update in ("NO ACTION", "RESTRICT"):
+                continue
+            differs = " OR ".join(f"{quoted(name)} IS NOT {changes[name]}" for name in changed)
+            refers = " AND ".join(
+                f"{table}.{quoted(parent)} = dqshell_child.{quoted(child)}"
+                for parent, child in zip(key.parent_columns, key.columns, strict=True)
+            )
+            reason = f"it would change the {' or '.join(changed)} of a row that {identifier(key.table)} refers to"
+            yield f"""SELECT RAISE(ABORT, {text_literal(reason)}) FROM {table} WHERE {match} AND CASE WHEN {differs}
+                THEN EXISTS (SELECT 1 FROM {quoted(key.table)} AS dqshell_child WHERE {refers}) END"""

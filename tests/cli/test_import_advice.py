@@ -1,0 +1,79 @@
+"""The arguments of import and export mean the same everywhere, and their advice damages no data."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.cli.test_short_forms import run, suggested
+from tests.facts import Facts
+
+__all__ = ["run"]
+
+
+def test_the_advised_types_change_only_quantities(run):
+    rows = "01067,12.50,+4930123,1.0,1.50\n" + "80331,3.00,+4989123,2,2.50\n" * 1500 + "80331,9.00,+4989123,3,007\n"
+    Path("2026-sales.csv").write_text(f'zip,"price, net",phone,amount,late\n{rows}')
+    said = run("import 2026-sales.csv -H").stderr
+    assert len([line for line in said.splitlines() if "is TEXT" in line]) == 1
+    [table], [option] = re.findall(r"imported into (\S+)", said), re.findall(r"(?m)^  (--types .*)", said)
+    assert "has no effect" in run(f"import - 2026-sales {option}", stdin="").stderr
+    assert run(f"'DROP TABLE {table}'").code == 0
+    assert "--types" not in run(f"import 2026-sales.csv -H {option}").stderr
+    assert run(f"'SELECT * FROM {table} LIMIT 1'").stdout == "01067|12.5|+4930123|1|1.50\n"
+
+
+def test_types_can_be_combined_and_are_checked(run):
+    for wrong in "nope=text", "b=money", "b", "b=money,c=text":
+        assert run(f"import - t --types {wrong}", stdin="a,b,c\n01,02,03\n").code == 2
+    assert run("import - t --types A=text,numeric --types c=text", stdin="a,b,c\n01,02,03\n").code == 0
+    assert run("export t").stdout == "01|2|03\n"
+
+
+def test_a_header_with_another_name_gets_a_warning_and_the_options_for_it(run):
+    said = run("-q import - books", stdin="Title,No.\nUlysses,2\n").stderr
+    assert said == Facts("warning", "line 1", "header")
+    assert run(f"-q import - books {said.splitlines()[-1]}", stdin="Title,No.\nUlysses,2\n").stderr == ""
+    assert run("export books").stdout.endswith("\n2|Ulysses\n")
+    assert run("-q import - books", stdin="3,Dracula\n").stderr == ""
+
+
+def test_a_file_and_a_table_go_to_the_configured_database(run):
+    Path("staff").mkdir()
+    Path("plain").write_text("2,Bob\n")
+    for file in "people.csv", "plain", "-":
+        assert run(f"import {file} staff", stdin="3,Cy\n").code == 0
+        assert run(f"import {file} staff", DQSHELL_DATABASE="").code == 2
+    assert run("import people.csv mistyped.csv").code == 2
+    assert run("export staff").stdout == "1|Ada\n2|Bob\n3|Cy\n"
+
+
+@pytest.mark.parametrize("files", ["a.csv b.csv", "a.csv.gz b.tsv", "a.txt b.txt", "part-1 part-2"])
+def test_the_first_of_two_files_does_not_become_a_database(run, files):
+    for file in files.split():
+        Path(file).write_text("2,Ulysses\n")
+    assert run(f"import {files} books").code == run(f"import {files} --table books", DQSHELL_DATABASE="").code == 2
+    [line] = suggested(run(f"import {files} --table books"))
+    assert (run(line).code, run("export books").stdout) == (0, "1|Emma\n2|Ulysses\n")
+
+
+def test_a_database_may_have_the_name_of_a_file(run, database):
+    Path(database).touch()
+    assert run("import {database} people.csv", DQSHELL_DATABASE="").code == 0
+
+
+@pytest.mark.parametrize("is_known", [False, True])
+def test_an_export_does_not_depend_on_the_databases_that_were_used(run, monkeypatch, is_known):
+    monkeypatch.setattr("dqshell.driver.routing.cluster_cache.Databases.has_anywhere", lambda *_: is_known)
+    assert run("import people.csv --table sales.csv").code == 0
+    assert run("export {database} sales.csv", DQSHELL_DATABASE="").stdout == "1|Ada\n"
+    assert (run("export books out.csv").code, Path("out.csv").read_text()) == (0, "1,Emma\n")
+
+
+@pytest.mark.parametrize("words", ["books", "--table books", "{database}"])
+def test_a_word_that_was_meant_as_a_file_gets_its_option(run, database, words):
+    [line] = suggested(run(f"export {words} out.csv", DQSHELL_DATABASE="", DQSHELL_CREATE=""))
+    assert run(line.replace("DATABASE", database).replace("TABLE", "books"), DQSHELL_DATABASE="").code == 0
+    assert Path("out.csv").read_text() == "1,Emma\n"
