@@ -111,7 +111,7 @@ def check_copy(main: AtomicFile, database: str, check: Callable[[], Verdict], no
         verdict = check()
     except MachineError as error:
         notice(f"{main.path} was not checked: {error.message}")
-        notice(f"to check it later, run: {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
+        notice(f"to check it later, run:\n  {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
         return
     _log.debug("checked the copy of %s: %d flaws", database, len(verdict.flaws))
     if verdict.flaws:
@@ -119,7 +119,7 @@ def check_copy(main: AtomicFile, database: str, check: Callable[[], Verdict], no
         salvage = shell_command("sqlite3", "--", main.path, ".recover")
         raise Error(
             f"{main.path} has a damaged copy of {database}: {'; '.join(verdict.flaws)}",
-            advice=f"{advice} This prints the rows that are left as SQL: {salvage}",
+            advice=f"{advice} This prints the rows that are left as SQL:\n  {salvage}",
         )
     for line in verdict.notices(main.path):
         notice(line)
@@ -304,7 +304,7 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
         raise Error(
             f"{path} is not the original backup: {problem}",
             advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, move "
-            f"its manifest aside, and restore it again:\n{forget}",
+            f"its manifest aside, and restore it again:\n  {forget}",
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):

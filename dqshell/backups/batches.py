@@ -105,10 +105,7 @@ class Batches:
         self._session.progress("swapping the old tables for the new ones")
         if not self._force:
             self._loading.check_unchanged(self._replaces)
-        self._session.drop([item for item in self._session.objects() if not self._staging.owns(item.name)])
-        self._staging.rename([table.definition for table in self._source.tables] + self._source.indexes)
-        self._loading.make_all(self._source.views)
-        self._loading.finish()
+        self._loading.swap(self._staging)
 
     def _stopped_by(self, cause: Error | Cancelled) -> Error:
         """Drop the staged tables if possible, and return the error for a restore that has not swapped them.
@@ -131,7 +128,7 @@ class Batches:
         except (Error, Cancelled):
             advice.append(f"It could not clean up: {how_to_clean_up(database)}")
         detail = f"nothing was restored, and {database} has its old content"
-        again = f"To start again, run:\n  {restore_command(self._source.origin, database)}"
+        again = f"To start again, run:\n  {self._loading.command()}"
         if self._empties:
             detail = f"nothing was restored, and {database} may be empty"
             advice = [again]

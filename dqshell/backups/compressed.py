@@ -6,6 +6,7 @@ import os
 import stat
 from collections.abc import Generator, Iterator
 from contextlib import closing, contextmanager
+from itertools import islice
 from shutil import copyfileobj
 from tempfile import TemporaryFile
 
@@ -18,6 +19,8 @@ from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
 from ..system.scratch_folder import write_leaving_room
 from .piping import scratch_path
+
+_BEGINNING_BYTES = 1 << 14
 
 
 def compress(backup: AtomicFile, progress: ReportProgress) -> None:
@@ -79,12 +82,20 @@ def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[st
         yield plain
 
 
-def _head_of(path: str) -> bytes:
+def beginning_of(path: str, name: str) -> bytes:
+    """The first part of what a file contains, compressed or not. `name`: what messages call it. Raises Error."""
+    if not compression.is_compressed(_head_of(path)):
+        return _head_of(path, _BEGINNING_BYTES)
+    with closing(_content_of(path, name)) as pieces:
+        return b"".join(islice(pieces, 2))[:_BEGINNING_BYTES]
+
+
+def _head_of(path: str, size: int = len(MAGIC)) -> bytes:
     """Empty if it is not a file, which whoever opens it reports. Raises Error."""
     if not os.path.isfile(path):
         return b""
     with explained("read", path, sudo=True), open(path, "rb") as file:
-        return file.read(len(MAGIC))
+        return file.read(size)
 
 
 def _content_of(path: str, name: str) -> Generator[bytes]:

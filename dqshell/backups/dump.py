@@ -197,7 +197,7 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
     return NotLeader(
         f"a copy might lack the latest changes, so none was made: {doubt}",
         node=connection.address,
-        advice="Run it again, or name the node to copy from: "
+        advice="Run it again, or name the node to copy from:\n  "
         + shell_command("dqshell", "backup", "DATABASE", "FILE", "--node", "NODE"),
     )
 

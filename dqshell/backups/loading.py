@@ -11,7 +11,9 @@ from .contents import Contents
 from .filling import Filling
 from .restoring_session import RestoringSession
 from .sqlite_file import SqliteFile, StoredTable
+from .staging import Staging
 from .trial import not_made
+from .unfinished import restore_command
 
 _log = Logger(__name__)
 
@@ -24,20 +26,27 @@ class Loading:
         self.source = source
         self.filling = Filling(session, contents, encoding, sum(table.count for table in source.tables))
         self.changed: list[str] = []  # afterwards: the columns in which the server has stored texts as numbers
-        self._contents = contents
-        self._encoding = encoding
+        self.contents = contents
+        self.encoding = encoding
+
+    def command(self) -> str:
+        """The command that starts this restore again."""
+        return restore_command(self.source.origin, self.session.database)
 
     def check_unchanged(self, planned: Sequence[str]) -> None:
         """Check that the database still has the tables and views of the plan, now that nobody else can write."""
-        database = self.session.database
+        self._check_tables(planned)
+        if self.session.value("PRAGMA encoding") != self.encoding:
+            raise Refused(f"the encoding of {self.session.database} has changed in the meantime", advice="Try again.")
+
+    def _check_tables(self, planned: Sequence[str]) -> None:
         if self.session.content() != planned:
             advice = "Look at them, then try again."
-            raise Refused(f"the tables of {database} have changed in the meantime", advice=advice)
-        if self.session.value("PRAGMA encoding") != self._encoding:
-            raise Refused(f"the encoding of {database} has changed in the meantime", advice="Try again.")
+            raise Refused(f"the tables of {self.session.database} have changed in the meantime", advice=advice)
 
-    def load_everything(self) -> None:
-        """Load the file into the empty database."""
+    def replace_at_once(self) -> None:
+        """Drop the old content, and load the new one."""
+        self.session.drop(self.session.objects())
         self.filling.read = 0
         self.make_all(self.source.definitions)
         for table in self.source.stored_tables:
@@ -45,6 +54,13 @@ class Loading:
                 self.session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
             self.filling.copy(table.name, table.columns)
         self.make_all(index.sql for index in self.source.indexes)
+        self.finish()
+
+    def swap(self, staging: Staging) -> None:
+        """Drop the old content, and put the staged tables in its place."""
+        self.session.drop([item for item in self.session.objects() if not staging.owns(item.name)])
+        staging.rename([table.definition for table in self.source.tables] + self.source.indexes)
+        self.make_all(self.source.views)
         self.finish()
 
     def make_all(self, statements: Iterable[str]) -> None:
@@ -62,15 +78,18 @@ class Loading:
     def finish(self) -> None:
         """Check the number of rows in each table, and then restore the counters, triggers and settings."""
         _log.debug("checking the row counts, then creating %d triggers", len(self.source.triggers))
-        self.changed = []
-        for table in self.source.stored_tables:
-            self._compare(table)
-            self.changed += self._contents.changed_columns(table.name, self.session.value)
+        self._check_rows()
         self._fill_internal_tables()
         # Triggers come after the rows, or they would fire for each restored row.
         self.make_all(self.source.triggers)
         for name, value in self.source.settings.items():
             self.session.run(f"PRAGMA {name}={value}")
+
+    def _check_rows(self) -> None:
+        self.changed = []
+        for table in self.source.stored_tables:
+            self._compare(table)
+            self.changed += self.contents.changed_columns(table.name, self.session.value)
 
     def _compare(self, table: StoredTable) -> None:
         self.session.progress(f"counting the rows of {table.name}")

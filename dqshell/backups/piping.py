@@ -17,6 +17,7 @@ from ..system.environment import OutputFailed, Reader
 from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ReportProgress
 from ..system.scratch_folder import scratch_folder, write_leaving_room
+from .sql_dump import refuse_sql_dump
 
 
 @contextmanager
@@ -31,13 +32,14 @@ def open_pipe(path: str) -> BinaryIO:
         return BufferedReader(Reader(path))
 
 
-def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress) -> None:
-    """Store the SQLite file that comes from a stream, as it is: plain or compressed. Raises Error."""
+def receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress, database: str) -> None:
+    """Store the SQLite file for a database that comes from a stream, as it is: plain or compressed. Raises Error."""
     with explained("read", name):
         piece = stream.read(len(MAGIC))
     if not piece:
         raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
     if piece != MAGIC and not is_compressed(piece):
+        refuse_sql_dump(piece, name, database, is_piped=True)
         raise Error(
             f"{name} is not an SQLite database", advice="If it is compressed, unpack it first, as with zstdcat."
         )

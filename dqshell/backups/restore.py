@@ -62,11 +62,10 @@ def plan(
     For `is_backup`, see Contents.
     """
     present = content_of(session)
-    if session.kind.may(COMPARES_BEGINNINGS):
-        _check_name(session)
+    check_name(session)
     if present and not force:
         # No other name is suggested, because some servers do not survive a second database.
-        advice = "--force replaces its whole content."
+        advice = "--force replaces its whole content, and --table chooses single tables."
         if not source.is_piped:
             look = shell_command("dqshell", "--directory", source.path)
             advice += f" To look into the file without restoring it, run:\n  {look}"
@@ -96,10 +95,10 @@ def clean_up(session: Session, markers: Sequence[str]) -> None:
     restoring.commit(partial(drop_leftovers, restoring, markers), again=True)
 
 
-def _check_name(session: Session) -> None:
+def check_name(session: Session) -> None:
     """Refuse a name for which the server has opened another database."""
     leader = session.node or session.addresses[0]
-    if not may_confuse(session.database, leader, session.network):
+    if not session.kind.may(COMPARES_BEGINNINGS) or not may_confuse(session.database, leader, session.network):
         return
     opened = find(session.database, leader, session.members, session.network)
     if opened not in ("", session.database):
@@ -117,6 +116,8 @@ class Restore:
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
     must_save   the caller must make a backup before that, because the content is more than the part of a restore
     """
+
+    restored = "the whole file"  # for messages
 
     def __init__(
         self, source: SqliteFile, contents: Contents, session: Session, replaces: Sequence[str], force: bool
@@ -149,8 +150,11 @@ class Restore:
         if self.unfinished:  # its tables are dropped first, and do not count
             self._old_size = int(str(self._session.value(f"SELECT old_size FROM {self.unfinished[0]}") or 0))
 
+    def _replaced_size(self) -> int:
+        return self._old_size
+
     def _why_no_swap(self) -> str:
-        if not self.in_batches or not self.replaces or self._old_size <= MAX_ONE_TRANSACTION_BYTES:
+        if not self.in_batches or not self.replaces or self._replaced_size() <= MAX_ONE_TRANSACTION_BYTES:
             return ""
         if self._auto_vacuum == _AUTO_VACUUM_FULL:
             return f"{self.database} has auto_vacuum, which would move all new pages in one commit"
@@ -183,10 +187,13 @@ class Restore:
         rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
         yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"
         if after > least * _NOTABLE_SIZE_RATIO:
-            yield (
-                f"with --save-first, it would have about {readable_size(least)}. That saves the old content to a file "
-                "and drops it first, so programs find no tables until the end"
-            )
+            yield from self._smaller_way(least)
+
+    def _smaller_way(self, size: int) -> Iterator[str]:
+        yield (
+            f"with --save-first, it would have about {readable_size(size)}. That saves the old content to a file "
+            "and drops it first, so programs find no tables until the end"
+        )
 
     def __str__(self) -> str:
         tables = [table for table in self.source.tables if not table.is_shadow]
@@ -237,9 +244,13 @@ class Restore:
         yield from self.source.unchecked
         if self.unfinished:
             yield f"{self.database} has an unfinished restore, whose tables are dropped. If it still runs, it will fail"
+        yield from _conversions(self.contents, self.database, self._encoding)
+        yield from self._left_out()
+
+    def _left_out(self) -> Iterator[str]:
         if self.source.staged:
             yield f"{self.source.name} has the tables of an unfinished restore, which are left out"
-        yield from _differences(self.contents, self.database, self._encoding, self._auto_vacuum)
+        yield from _settings_left_out(self.contents, self.database, self._auto_vacuum)
 
     def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
@@ -299,7 +310,7 @@ class Restore:
         except (TransactionLost, Interrupted) as error:
             advice = f"{self.database} is as it was. It is safe to run the restore again."
             if error.outcome is Outcome.APPLIED:
-                advice = f"The whole file was restored into {self.database}."
+                advice = f"{self.restored.capitalize()} was restored into {self.database}."
             raise error.amended(advice=advice) from None
         except OutcomeUnknown as error:
             advice = error.advice  # with commit tokens, it says how to settle the transaction
@@ -308,16 +319,15 @@ class Restore:
                     f"Wait until another write to {self.database} has succeeded, and then check its tables before you "
                     "run the restore again."
                 )
-            raise error.amended(advice=f"Either the whole file was restored, or nothing was. {advice}") from None
+            raise error.amended(advice=f"Either {self.restored} was restored, or nothing was. {advice}") from None
 
     def _replace_at_once(self) -> None:
         self.loading.check_unchanged(self.replaces)
-        self._session.drop(self._session.objects())
-        self.loading.load_everything()
+        self.loading.replace_at_once()
 
 
-def _differences(contents: Contents, database: str, encoding: str, auto_vacuum: int) -> Iterator[str]:
-    """A notice for each way in which a database with these settings will differ from the file. Raises Error."""
+def _conversions(contents: Contents, database: str, encoding: str) -> Iterator[str]:
+    """A notice for each way in which the values in a database with this encoding will differ from the file's."""
     if contents.converted:
         yield (
             f"words such as 'true' in {listed(contents.converted, _MAX_LISTED_NAMES)} become 1, 0 or NULL, "
@@ -325,6 +335,10 @@ def _differences(contents: Contents, database: str, encoding: str, auto_vacuum: 
         )
     if encoding != contents.encoding:
         yield f"the texts are converted from {contents.encoding} to {encoding}: {database} cannot change its encoding"
+
+
+def _settings_left_out(contents: Contents, database: str, auto_vacuum: int) -> Iterator[str]:
+    """A notice for each setting and internal table of the file that the database does not get. Raises Error."""
     wanted = int(str(contents.setting("auto_vacuum")))
     if wanted != auto_vacuum:
         # See CANNOT_SHRINK and CRASHES_ON_DUMP.

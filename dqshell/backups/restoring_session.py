@@ -25,6 +25,8 @@ _log = Logger(__name__)
 
 # Foreign keys come first: if they are still off after BEGIN, the connection has both settings.
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
+# Some builds of SQLite overwrite each freed page, which would make a commit as large as the old data.
+_KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
 
 
 class RestoringSession:
@@ -36,7 +38,7 @@ class RestoringSession:
     def __init__(self, session: Session) -> None:
         self.progress: ReportProgress = ignore
         self.database = session.database
-        self.schema = SchemaReader(lambda sql, params: session.run(SchemaQuery(sql), params).fetchall())
+        self.schema = SchemaReader(self.query)
         self.retry_rule, self.load = session.retry_rule, session.load
         self._session = session
         session.declared.unguarded = True
@@ -95,6 +97,10 @@ class RestoringSession:
             else:
                 return
 
+    def query(self, sql: str, params: Sequence[str]) -> Sequence[Sequence[Any]]:
+        """All rows of a query of our own, none of whose columns has a declared type that servers convert."""
+        return self._session.run(SchemaQuery(sql), params).fetchall()
+
     def value(self, sql: str) -> Value:
         """The first value in the first row."""
         rows = self._session.run(sql).fetchall()
@@ -110,10 +116,16 @@ class RestoringSession:
         staged = set(staged_among(names))
         return [name for name in names if name not in staged]
 
+    def empty(self, table: str, triggers: Sequence[SchemaObject]) -> None:
+        """Drop the triggers of a table, and then delete its rows."""
+        self.value(_KEEP_FREED_PAGES)
+        for trigger in triggers:
+            self.run(f"DROP TRIGGER {quoted(trigger.name)}")
+        self.run(f"DELETE FROM {quoted(table)}")
+
     def drop(self, objects: Sequence[SchemaObject]) -> None:
         _log.info("dropping %d tables and views", len(objects))
-        # Some builds of SQLite overwrite each freed page, which would make the commit as large as the old data.
-        self.value("PRAGMA secure_delete=FAST")
+        self.value(_KEEP_FREED_PAGES)
         # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
         for item in sorted(objects, key=lambda item: not item.is_virtual):
             self.run(f"DROP {item.kind} IF EXISTS {quoted(item.name)}")

@@ -28,7 +28,7 @@ _MIN_SQLITE_VERSION = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
 class EditRejected(Error):
-    """A constraint or a trigger of the file has refused a statement of `amend`."""
+    """A constraint or a trigger has refused a row in a private copy of the file or of one of its tables."""
 
 
 class StoredTable:
@@ -136,10 +136,22 @@ class SqliteFile:
             original.close()
         self._read_schema()
 
+    def narrow(self, tables: Sequence[StoredTable], objects: Sequence[SchemaObject], size: int) -> None:
+        """From now on, restore only these tables of so many bytes, with the indexes and triggers among `objects`."""
+        self.tables = list(tables)
+        self.content = [table.name for table in tables]
+        self.indexes = [item for item in objects if item.kind == "index"]
+        self.triggers = [item.sql for item in objects if item.kind == "trigger"]
+        self.views = []
+        self.size = size
+
+    def bytes_in_use(self, schema: str) -> int:
+        pages, free, length = (self._read(f"PRAGMA {schema}.{name}").fetchone()[0] for name in _SIZE)
+        return int(pages - free) * int(length)
+
     def _read_schema(self) -> None:
         """Read the size, the settings and the schema into the attributes."""
-        pages, free, length = (self._read(f"PRAGMA {name}").fetchone()[0] for name in _SIZE)
-        self.size = int(pages - free) * int(length)
+        self.size = self.bytes_in_use("main")
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
         self.schema = schema = SchemaReader(self.query)
         everything = schema.objects()
@@ -212,6 +224,8 @@ def _ask_sqlite(read: Callable[[], Result], path: str) -> Result:
     """Call SQLite, and turn its errors into ours."""
     try:
         return read()
+    except sqlite3.IntegrityError as error:
+        raise EditRejected(str(error)) from None
     except sqlite3.Error as error:
         raise Error(f"{path} cannot be read: {error}") from None
     except UnicodeEncodeError:

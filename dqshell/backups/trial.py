@@ -28,7 +28,7 @@ def try_schema(leader: Connection, statements: Sequence[str], path: str, databas
     leader.exec("PRAGMA temp_store=MEMORY")
     for sql in statements:
         try:
-            temporary = _as_temporary(sql)
+            temporary = as_temporary(sql)
             if sql in needed and not readonly:
                 when_unlocked(leader, partial(leader.exec, temporary))
             elif not _is_index(sql):
@@ -62,7 +62,7 @@ def _must_be_made(sql: str) -> bool:
     return definition.is_partial or not after_columns <= {"ASC", "DESC"}
 
 
-def _as_temporary(sql: str) -> str:
+def as_temporary(sql: str) -> str:
     """Turn a CREATE statement into one for a temporary object. Raises ProgrammingError."""
     target = target_of(sql, "CREATE")
     if target is None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from ..driver.sessions.exactly_once.token import TABLE
 from ..sqltext.schema import Query
@@ -69,8 +69,12 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
     return text
 
 
-def restore_command(file: str, database: str) -> str:
-    return shell_command("dqshell", "restore", "--force", "--", file, database)
+def restore_command(file: str, database: str, tables: Sequence[str] = ()) -> str:
+    return shell_command("dqshell", "restore", "--force", *table_options(tables), "--", file, database)
+
+
+def table_options(tables: Sequence[str]) -> list[str]:
+    return [word for table in tables for word in ("--table", table)]
 
 
 def how_to_clean_up(database: str) -> str:

@@ -78,6 +78,29 @@ def test_settings_and_clients_come_back_with_the_advised_restart(members, tmp_pa
     assert setting(members) == "12"
 
 
+def test_single_tables_come_back_while_lxd_runs(members, tmp_path):
+    def restore_tables(*tables):
+        options = [f"--table={table}" for table in tables]
+        return members.dqshell("restore", "--timeout=30", "--force", "--yes", *options, str(tmp_path / "b"), "db.bin")
+
+    first = members.running[1]
+    lxc(first, "profile", "set", "default", "limits.cpu=2")
+    lxc(first, "config", "set", f"{SETTING}=12")
+    assert members.dqshell("backup", "--timeout=30", str(tmp_path / "b")).code == 0
+    lxc(first, "profile", "set", "default", "limits.cpu=3")
+    lxc(first, "config", "set", f"{SETTING}=99")
+    members.sql("UPDATE profiles SET name = 'mistake'")
+    done = restore_tables("profiles")
+    assert (done.code, done.stderr) == (0, ""), done
+    assert first.lxc("profile", "get", "default", "limits.cpu").strip() == "3"
+    assert restore_tables("nodes").code == 7
+    done = restore_tables("config", "profiles_config")
+    assert (done.code, "systemctl restart lxd" in done.stderr) == (0, True), done
+    members.restart(1)
+    assert (setting(members), members.running[1].lxc("profile", "get", "default", "limits.cpu").strip()) == ("12", "2")
+    lxc(members.running[1], "profile", "create", "later")
+
+
 def test_the_printed_command_has_missing_patches_applied_again(members, tmp_path):
     """Only one release is on PATH, so the backup is one from which the results of the patches were deleted."""
     first = members.running[1]

@@ -2,8 +2,20 @@
 
 from __future__ import annotations
 
+FILE = "~/backups/shop-2026-01-31.db"
 
-def test_a_backup_and_its_restore(desk):
-    desk.check("backup", "dqshell backup shop.db")
-    desk.prepare('dqshell shop "CREATE TABLE people (name)"')
-    desk.check("restore", "dqshell restore --force shop.db shop", "y")
+
+def test_a_backup_and_its_restore(one_node):
+    desk = one_node
+    desk.prepare("""mkdir backups; dqshell shop "CREATE TABLE people (id INTEGER PRIMARY KEY);
+        CREATE TABLE loans (person REFERENCES people ON DELETE CASCADE); INSERT INTO people VALUES (1)" """)
+    desk.check("backup", f"dqshell backup {FILE}")
+    desk.check("dump", "dqshell dump --leader -o ~/backups", varying=[(r"(?m) \d+$", " 4096")])
+    desk.prepare("""dqshell backup - > piped.db; dqshell shop .dump > shop.sql
+        dqshell shop "INSERT INTO people VALUES (2); INSERT INTO loans VALUES (2)" """)
+    desk.check("backup-verify", f"dqshell backup --verify {FILE}", "dqshell backup --verify piped.db")
+    desk.check("restore-sql", "dqshell restore shop.sql shop")
+    desk.check("restore-table-refused", f"dqshell restore --force {FILE} shop --table people")
+    desk.check("restore-table", f"dqshell restore --force {FILE} shop --table people --table loans", "y")
+    desk.check("restore-dry-run", f"dqshell restore --force --dry-run {FILE} shop")
+    desk.check("restore", f"dqshell restore --force {FILE} shop", "y")

@@ -10,11 +10,22 @@ from functools import partial
 from time import gmtime, strftime
 from typing import NamedTuple
 
-from ...backups.backup import Examine, Manifest, back_up, check_copy, extract, new_backup, publish, verify
+from ...backups.backup import (
+    Examine,
+    Manifest,
+    back_up,
+    check_copy,
+    extract,
+    new_backup,
+    publish,
+    read_manifest,
+    verify,
+)
 from ...backups.compressed import unpacked
 from ...backups.dump import CopyOptions
 from ...backups.obstacles import ONLY_A_PART, Obstacle, find_obstacle, tables_in
 from ...backups.piping import scratch_path, send
+from ...backups.sqlite_file import SqliteFile
 from ...backups.unfinished import is_incomplete, staged_among
 from ...cluster.status.lookup import find_node
 from ...errors import Error, ExitCode, InterfaceError
@@ -100,7 +111,7 @@ def make(
             path = _new_path_in(path, database)
         elif path.endswith("/"):
             raise Error(
-                f"there is no folder {path}", advice=f"To create it, run: {shell_command('mkdir', '-p', '--', path)}"
+                f"there is no folder {path}", advice=f"To create it, run:\n  {shell_command('mkdir', '-p', '--', path)}"
             )
         copy = copy_to(path)
         call.show(_result(console, path, path, copy.manifest))
@@ -164,7 +175,7 @@ def verify_file(console: Console, path: str) -> Result:
         dry_run = shell_command("dqshell", "restore", "--force", "--dry-run", "-", "DATABASE")
         raise InterfaceError(
             "--verify cannot read standard input, because it compares a backup with the manifest beside it",
-            advice=f"To check a backup from a pipe, run: {dry_run}",
+            advice=f"To check a backup from a pipe, run:\n  {dry_run}",
         )
     with explained("read", path, sudo=True):  # otherwise, the error would be about its manifest
         os.stat(path)
@@ -172,6 +183,10 @@ def verify_file(console: Console, path: str) -> Result:
         raise Error(f"{path} is a folder", advice="Name one of the backups in it.")
     unchecked: list[str] = []
     with unpacked(path, console.progress) as plain:
+        try:
+            read_manifest(path)
+        except Error as error:
+            raise _verdict_without_manifest(console, path, plain, error) from None
         manifest = verify(path, console.progress, unchecked.append, plain)
         tables = tables_in(plain)
         if is_incomplete(tables):
@@ -181,6 +196,20 @@ def verify_file(console: Console, path: str) -> Result:
     for line in unchecked:
         console.notice(line)
     return _result(console, f"{path}: {state}", path, manifest)
+
+
+def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Error) -> Error:
+    """Check the file as `restore` would. Raises Error if it is damaged, and otherwise returns one."""
+    if (obstacle := find_obstacle(plain)) and obstacle.is_certain:
+        return Error(f"{path} has no usable manifest, and {obstacle.reason}", advice=obstacle.advice)
+    with SqliteFile(plain, console.progress, piped_from=path if plain != path else "") as file:
+        for line in file.unchecked:
+            console.notice(line)
+    state = "undamaged as far as it was checked" if file.unchecked else "undamaged"
+    return cause.amended(
+        context=f"{path} itself is {state}, but was not compared with a manifest",
+        advice="It can be restored. Only a manifest shows whether it was changed, and a piped backup has none.",
+    )
 
 
 def from_cluster(

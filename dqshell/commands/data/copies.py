@@ -8,6 +8,7 @@ from collections.abc import Sequence
 import click
 
 from ...backups.dump import CopyOptions
+from ...backups.unfinished import table_options
 from ...cluster.status.lookup import find_node
 from ...errors import ExitCode, InterfaceError
 from ...system.shell_command import shell_command
@@ -114,7 +115,8 @@ def backup(
 
     The backup contains everything that was committed when it began. With --node, it may lack the latest changes,
     because a follower can lag behind. With --verify, an existing backup is checked instead: the exit code is 1 if FILE
-    was changed, is damaged, or has only a part of an unfinished restore.
+    was changed, is damaged, or has only a part of an unfinished restore. It is also 1 without FILE.json, but the
+    message then says whether FILE itself is sound.
 
     In a folder, the name is like library-20260131T021000Z.db, with the time of the run in UTC. Every command that reads
     a compressed backup unpacks it in $TMPDIR.
@@ -139,7 +141,7 @@ def backup(
     named, path = words if len(words) == 2 else (None, words[0])
     command = "backup", *typed_options(call, "node", "directory", "at"), "--"
     if named is None and is_database(call, path):
-        advice = f"Type: {shell_command('dqshell', *command, path, f'{path}.db')}"
+        advice = f"Type:\n  {shell_command('dqshell', *command, path, f'{path}.db')}"
         raise InterfaceError(f"{path!r} is a database; also name the file to make", advice=advice)
     database = chosen_database(call, named, *command, "DATABASE", path if _is_path(path) else "FILE")
     if named is None and not _is_path(path):
@@ -157,7 +159,8 @@ def _is_path(word: str) -> bool:
 @click.command(cls=Command, changes=True)
 @click.argument("file", type=FILE_OR_STREAM, metavar="[FILE]")
 @click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
-@click.option("--force", is_flag=True, help="replace everything in the database")
+@click.option("--table", type=Kind("TABLE"), multiple=True, help="restore only this table; can be repeated")
+@click.option("--force", is_flag=True, help="replace everything in the database, or the rows of each --table")
 @click.option("--save-first", is_flag=True, help="save the old content to a file, and drop it before loading")
 @click.option("--clean-up", is_flag=True, help="only drop what an unfinished restore has loaded; takes no FILE")
 @busy_timeout_option
@@ -165,18 +168,22 @@ def _is_path(word: str) -> bool:
 @yes_option
 @dry_run_option
 @show_options
-def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bool, dry_run: bool) -> Result:
+def restore(
+    call: Call, *words: str, table: Sequence[str], force: bool, save_first: bool, clean_up: bool, dry_run: bool
+) -> Result:
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
     FILE may be a backup or any other SQLite file, also a compressed one, or - for standard input. It is checked first.
-    A database that already has tables is replaced only with --force. The last example brings back only one table, which
-    must not exist.
+    A database that already has tables is replaced only with --force.
+
+    With --table, no other table changes: nothing cascades, and no trigger fires. A missing table comes back with its
+    indexes and triggers. An existing one needs --force, keeps its definition, and gets the rows of FILE.
 
     Examples:
       dqshell restore library.db library
       dqshell restore --force --dry-run library.db library
       zstdcat library.db.zst | dqshell restore --force --yes - library
-      dqshell --directory library.db main '.dump books' | dqshell library
+      dqshell restore --force library.db library --table books
 
     DATABASE must be named even if one is configured, because its content is replaced.
 
@@ -186,14 +193,21 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
 
     With --save-first, the old content is instead saved to a file, and dropped before the new one is loaded. That also
     happens if each of them is above 16 MiB, and the database would grow beyond 450 MiB or has auto_vacuum=FULL.
+
+    --table is refused in those two cases, if the columns differ, or if a foreign key would newly dangle. So are a
+    virtual table, a table that feeds one, Kubernetes' kine, and the tables in which an application lists its members.
+    Rowids are restored, and no AUTOINCREMENT counter goes down. A dropped table gets the counter that FILE has.
     """
     from . import restoring
 
+    if table and (clean_up or save_first):
+        raise InterfaceError(f"--table and {'--clean-up' if clean_up else '--save-first'} exclude each other")
     if clean_up:
         if len(words) != 1:
             raise InterfaceError("--clean-up takes only the database")
         return restoring.clean_up(call, call.database_named(words[0]), dry_run)
-    command = "restore", *typed_options(call, "force", "save_first", "dry_run", "exactly_once", "yes"), "--"
+    flags = typed_options(call, "force", "save_first", "dry_run", "exactly_once", "yes")
+    command = "restore", *flags, *table_options(table), "--"
     if len(words) == 1:
         if _is_path(words[0]):
             problem = "DATABASE is missing: name the database to restore into"
@@ -201,8 +215,10 @@ def restore(call: Call, *words: str, force: bool, save_first: bool, clean_up: bo
         else:
             problem = "FILE is missing: name the file to restore"
             whole = shell_command("dqshell", *command, "FILE", words[0])
-        raise InterfaceError(problem, advice=f"Type: {whole}")
+        raise InterfaceError(problem, advice=f"Type:\n  {whole}")
     file, database = words
     if are_swapped(file, database):
         raise wrong_order(file, database, *command, database, file)
+    if table:
+        return restoring.restore_tables(call, file, database, table, force, dry_run)
     return restoring.restore_file(call, file, database, force, dry_run, save_first)

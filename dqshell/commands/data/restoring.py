@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from contextlib import nullcontext
 from pathlib import Path
 from tempfile import mkdtemp
 from time import gmtime, strftime
 
 from ...backups import backup, piping, restore
+from ...backups.by_table.restore import TableRestore
 from ...backups.companions import manifest_of
-from ...backups.compressed import unpacked
+from ...backups.compressed import beginning_of, unpacked
 from ...backups.members import MemberCheck
 from ...backups.obstacles import check_restorable
+from ...backups.sql_dump import refuse_sql_dump
 from ...backups.sqlite_file import SqliteFile
 from ...backups.unfinished import restore_command
 from ...cluster.readiness.application import wait_after_restore
@@ -34,10 +37,9 @@ from .backing_up import from_cluster
 
 def restore_file(call: Call, file: str, database: str, force: bool, dry_run: bool, save_first: bool) -> Result:
     console, _ = call.console, call.target  # a read-only cluster is refused before the file is read
-    with _open(call, file) as source, _session(call, database) as session:
+    with _open(call, file, database) as source, _session(call, database) as session:
         _check_may_create(call, session)
-        # A pipe brings no manifest, and what `backup -` has written must come back as it was.
-        is_backup = source.is_piped or backup.has_manifest(file)
+        is_backup = _is_backup(source, file)
         members = MemberCheck(session, source, console.warning)
         if force:
             members.reconcile()
@@ -45,21 +47,11 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         plan = restore.plan(session, source, force, is_backup, console.progress)
         if save_first:
             plan.save_first()
-        for warning in plan.warnings():
-            console.warning(warning)
-        for notice in plan.notices():
-            console.caveat(notice)
-        if plan.in_batches and plan.replaces and not plan.no_swap:
-            console.notice(f"{database} keeps its old content until the end, and then loses all that programs wrote")
-        for notice in plan.growth():
-            console.notice(notice)
+        _announce(console, plan, database)
         members.warn_of_restart()
         if dry_run:
-            _try_out(console, session, plan)
-            return _result(str(plan), plan, file, dry_run=True)
-        # The values in a backup were in a cluster before; those of another file may be a new danger.
-        if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
-            confirm_for_database(str(plan), console, session)
+            return _dry_run(console, session, plan, file)
+        _confirm(console, session, plan, is_backup)
         members.check_unchanged()
         begun = console.clock()
         plan.prepare()
@@ -70,14 +62,58 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         count = f"{rows} {plural(rows, 'row')}"
         text = f"{source.name} was restored into {database}: {count} in {console.clock() - begun:.1f} s"
     wait_after_restore(database, call.target, console)
-    result = _result(text, plan, file, dry_run=False, saved=saved)
-    if changed := plan.loading.changed:
-        console.warning(
-            f"not restored exactly: in {listed(changed)}, the server's SQLite has stored texts that are a number "
-            f"followed by a NUL as that number. {source.name} has the texts"
-        )
-        return result.with_exit_code(ExitCode.FAILED)
-    return result
+    return _result(text, plan, file, dry_run=False, saved=saved).with_exit_code(_report_changed_values(console, plan))
+
+
+def restore_tables(call: Call, file: str, database: str, tables: Sequence[str], force: bool, dry_run: bool) -> Result:
+    console, _ = call.console, call.target
+    with _open(call, file, database) as source, _session(call, database) as session:
+        _check_may_create(call, session)
+        is_backup = _is_backup(source, file)
+        plan = TableRestore(session, source, tables, force, is_backup, console.progress)
+        _announce(console, plan, "each chosen table")
+        if dry_run:
+            return _dry_run(console, session, plan, file)
+        _confirm(console, session, plan, is_backup)
+        plan.prepare()
+        # Without commit tokens, a failover could leave an unknown outcome, which is hard to tell from rows alone.
+        with Tokens(session):
+            plan.carry_out(console.progress)
+    verb = plural(len(plan.chosen), "was", "were")
+    text = f"{plan.row_counts()} {verb} restored from {source.name} into {database}"
+    return _result(text, plan, file, dry_run=False).with_exit_code(_report_changed_values(console, plan))
+
+
+def _is_backup(source: SqliteFile, file: str) -> bool:
+    """A pipe brings no manifest, and what `backup -` has written must come back as it was."""
+    return source.is_piped or backup.has_manifest(file)
+
+
+def _announce(console: Console, plan: restore.Restore, replaced: str) -> None:
+    for warning in plan.warnings():
+        console.warning(warning)
+    for notice in plan.notices():
+        console.caveat(notice)
+    if plan.in_batches and plan.replaces and not plan.no_swap:
+        console.notice(f"{replaced} keeps its old content until the end, and then loses all that programs wrote")
+    for notice in plan.growth():
+        console.notice(notice)
+
+
+def _confirm(console: Console, session: Session, plan: restore.Restore, is_backup: bool) -> None:
+    # The values in a backup were in a cluster before; those of another file may be a new danger.
+    if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
+        confirm_for_database(str(plan), console, session)
+
+
+def _report_changed_values(console: Console, plan: restore.Restore) -> ExitCode:
+    if not plan.loading.changed:
+        return ExitCode.OK
+    console.warning(
+        f"not restored exactly: in {listed(plan.loading.changed)}, the server's SQLite has stored texts that are a "
+        f"number followed by a NUL as that number. {plan.source.name} has the texts"
+    )
+    return ExitCode.FAILED
 
 
 def _check_may_create(call: Call, session: Session) -> None:
@@ -90,12 +126,17 @@ def _check_may_create(call: Call, session: Session) -> None:
 
 
 def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: str = "") -> Result:
+    before: dict[str, object] = {"tables": plan.replaces, "unfinished": len(plan.unfinished)}
+    after: dict[str, object] = {"tables": plan.source.content, "unfinished": 0}
+    if isinstance(plan, TableRestore):
+        before["rows"] = {table.name: table.rows_before if table.exists else None for table in plan.chosen}
+        after["rows"] = {table.name: table.stored.count for table in plan.chosen}
     return Result.change(
         text,
         steps=list(plan.steps()),
         dry_run=dry_run,
-        before={"tables": plan.replaces, "unfinished": len(plan.unfinished)},
-        after={"tables": plan.source.content, "unfinished": 0},
+        before=before,
+        after=after,
         database=plan.database,
         file=file,
         rows=plan.loading.filling.total,
@@ -137,11 +178,12 @@ def _session(call: Call, database: str) -> Session:
     )
 
 
-def _open(call: Call, file: str) -> SqliteFile:
+def _open(call: Call, file: str, database: str) -> SqliteFile:
     """Open and check the file."""
     console = call.console
     if file == "-" or (os.path.exists(file) and Path(file).is_fifo()):
-        return _receive(call, file)
+        return _receive(call, file, database)
+    refuse_sql_dump(beginning_of(file, file), file, database, is_piped=False)
     with unpacked(file, console.progress) as plain:
         if os.path.lexists(manifest_of(file)):
             _compare_with_manifest(console, file, plain)
@@ -160,7 +202,7 @@ def _compare_with_manifest(console: Console, file: str, plain: str) -> None:
         backup.verify(file, console.progress, plain=plain)
 
 
-def _receive(call: Call, file: str) -> SqliteFile:
+def _receive(call: Call, file: str, database: str) -> SqliteFile:
     """Open what comes through a pipe. Once it is open, its copy has no name, so even kill -9 leaves nothing of it."""
     console = call.console
     if file == "-" and (call.at_prompt or console.environment.stdin_is_terminal):
@@ -171,7 +213,8 @@ def _receive(call: Call, file: str) -> SqliteFile:
     name = "standard input" if file == "-" else file
     pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
     with pipe as stream, piping.scratch_path() as path:
-        piping.receive(stream, name, path, console.progress)
+        piping.receive(stream, name, path, console.progress, database)
+        refuse_sql_dump(beginning_of(path, name), name, database, is_piped=True)
         with unpacked(path, console.progress, name) as plain:
             check_restorable(plain, name)
             return SqliteFile(plain, console.progress, piped_from=name)
@@ -183,11 +226,14 @@ def _warn_of_kubernetes(console: Console, session: Session) -> None:
         console.tell("hint", RESTORES.advice, shown=True)
 
 
-def _try_out(console: Console, session: Session, plan: restore.Restore) -> None:
+def _dry_run(console: Console, session: Session, plan: restore.Restore, file: str) -> Result:
+    result = _result(str(plan), plan, file, dry_run=True)
     if unchecked := plan.try_out():
         console.notice(f"did not check that the server accepts {unchecked}")
+        result = result.real_run_would("go ahead if the server accepts them")
     if session.is_missing() and (risk := risk_of_another_database(session.kind, session.members, session.network)):
         console.caveat(risk)
+    return result
 
 
 def _save_old_content(call: Call, database: str) -> str:

@@ -1,0 +1,64 @@
+"""Refuse the tables that an application cannot get back alone, and say what it needs after the others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ... import applications
+from ...driver import Session
+from ...kube.guards import RESTORES
+from ...kube.kine import is_kine
+from ...sqltext.schema import Query
+from ...wording import listed
+from ..roster import read_roster
+from ..sqlite_file import SqliteFile
+
+
+class ApplicationCheck:
+    """For the application that has made the file `source`, if any. `live` queries the database. Raises Error."""
+
+    def __init__(self, session: Session, source: SqliteFile, live: Query) -> None:
+        self._source = source
+        application = applications.by_tables(source.content, session.network.application) or applications.PLAIN
+        self._saved = read_roster(source.query, application)
+        if self._saved is None and not application.uses(session.database):  # only the names of some tables are alike
+            application = applications.PLAIN
+        self._application = application
+        self._live = read_roster(live, application) if self._saved else None
+
+    def objection(self, table: str) -> tuple[str, str] | None:
+        """Why this table of the file must not be restored alone, and what to do instead."""
+        title, identities = self._application.title, self._application.identities
+        whole = "Restore the whole file, without --table: that compares the members first."
+        if table == "kine" and is_kine(table, [column.name for column in self._source.schema.columns(table)]):
+            return "kine cannot be restored as a table, because Kubernetes notices only new rows in it", RESTORES.advice
+        if self._application.knows_members_by(table):
+            return f"{title} knows its members by {table}, so old rows there could lock them out", whole
+        if identities is None:
+            return None
+        if table == identities.migrations:
+            return f"{table} tells {title} which form all other tables have, so it cannot be restored alone", whole
+        renumbered = self._renumbered_members()
+        if renumbered and any(key.table == table for key in self._source.schema.foreign_keys_to(identities.table)):
+            return f"{table} refers to members by ids, and {self._source.name} has others for {renumbered}", whole
+        return None
+
+    def _renumbered_members(self) -> str:
+        """Those that have another id than in the file, as after the cluster was rebuilt."""
+        if self._saved is None or self._live is None:
+            return ""
+        ids = {member.name: member.row for member in self._saved.members}
+        return listed([member.name for member in self._live.members if ids.get(member.name, member.row) != member.row])
+
+    def warnings(self, tables: Sequence[str]) -> Iterator[str]:
+        application = self._application
+        if self._saved and self._live and self._saved.schema != self._live.schema:
+            yield (
+                f"{self._source.name} is from another release of {application.title}. Whether the present one can use "
+                "its rows was not checked"
+            )
+        if overlooked := [table for table in tables if application.overlooks_restore_of(table)]:
+            yield (
+                f"{application.title} may not notice the new rows of {listed(overlooked)} while it runs. Right after "
+                f"the restore, {application.how_to_restart_all()}"
+            )
