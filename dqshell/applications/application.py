@@ -14,6 +14,7 @@ from ..config.profiles import Absent, Denied, exists, root
 from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..errors import ConfigurationError
+from ..system.next_step import NextStep
 from ..system.shell_command import shell_command
 from .facts import Identities, Listed, Patch, Recovered, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files, lasting_app_files
@@ -310,7 +311,7 @@ class Application:
 
     def how_to_run(self, command: str, member: str = "one of the members") -> str:
         """The end of a sentence for a command of its `tool`, which talks to the daemon of the machine that it is on."""
-        return f"go to {member}, and run: {command}"
+        return f"go to {member}, and run:\n  {command}"
 
     def how_to_add(self) -> str:
         """The same for `add_command`."""
@@ -349,7 +350,7 @@ class Application:
 
     def cure_for_unlisted(self, address: str, leader: str) -> str:
         """What to do about a member that only dqlite lists. `leader`: its name or address."""
-        return f"Run: {self.dqshell('remove', '--yes', address)}"
+        return f"Run:\n  {self.dqshell('remove', '--yes', address)}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         """The statement after which it stops waiting for the upgrade of a member that is gone."""
@@ -375,19 +376,19 @@ class Application:
     def restore_files(self, directory: str, mark: str) -> None:
         """Undo `correct_files`. Raises OSError."""
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
         """What to do after a recovery, before the leader starts. `is_corrected`: `correct_files` has succeeded."""
         yield from ()
 
-    def steps_for_others(self, recovery: Recovered) -> Iterator[str]:
+    def steps_for_others(self, recovery: Recovered) -> Iterator[NextStep]:
         """What to do before the other remaining members start."""
         yield from ()
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
         """What to do when the cluster runs again, so that the application forgets the lost members."""
         for member in recovery.lost:
             if command := self.remove_command(recovery.names.get(member.id, ""), member.address, is_lost=True):
-                yield f"Run: {command}"
+                yield NextStep("Run", command)
 
 
 PLAIN = Application("", "the program")

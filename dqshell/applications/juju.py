@@ -17,11 +17,13 @@ from ..config.profiles import Absent, Denied, demand, exists
 from ..config.schema import Setting
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
+from ..system.next_step import NextStep
 from ..system.shell_command import shell_command
 from .application import Application, force_if, has_columns
 from .facts import Listed, MemberState, Phase, Recovered, Tables
 from .member_files import MemberFiles, app_files, lasting_app_files
 
+_CLIENT = "the machine from which you manage Juju"
 _PREFIX = "controller-"  # of a member's name, before the controller's id
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _ALIVE, _DYING, _DEAD = 0, 1, 2  # in controller_node.life_id
@@ -134,7 +136,7 @@ class Juju(Application):
         return shell_command("juju", "remove-machine", "-m", "controller", *force_if(is_lost), machine)
 
     def how_to_run(self, command: str, member: str = "") -> str:
-        return super().how_to_run(command, "the machine from which you manage Juju")
+        return super().how_to_run(command, _CLIENT)
 
     def how_to_add(self) -> str:
         add = shell_command("juju", "add-unit", "-m", "controller", "controller")
@@ -146,10 +148,10 @@ class Juju(Application):
     def how_to_restart_all(self, at_once: bool = False) -> str:
         return "restart jujud on all controllers, one at a time"
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
         for member in recovery.lost:
-            remove = self.how_to_remove(recovery.names.get(member.id, ""), member.address, is_lost=True)
-            yield f"To remove {recovery.named(member)} from Juju, {remove}"
+            remove = self.remove_command(recovery.names.get(member.id) or "MACHINE", member.address, is_lost=True)
+            yield NextStep(f"To remove {recovery.named(member)} from Juju, go to {_CLIENT}, and run", remove)
 
 
 def _is_loopback(address: str) -> bool:

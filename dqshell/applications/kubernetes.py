@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from ..config.profiles import demand
 from ..config.schema import Setting
+from ..system.next_step import NextStep
 from ..system.shell_command import shell_command, tool_command
 from .application import Application, force_if
 from .facts import Recovered
@@ -114,9 +115,9 @@ class _Canonical(Kubernetes):
         """Its command takes the member's name, which only its other cluster, k8sd, knows."""
         return self.how_to_run(tool_command("k8s", "remove-node", *force_if(is_lost), "NAME"), "another member")
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
         command = shell_command("dqshell", "-C", "k8sd", "inspect")
-        yield f"Canonical Kubernetes has a second cluster. For its command, run: {command}"
+        yield NextStep("Canonical Kubernetes has a second cluster. For its command, run", command)
 
 
 K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"

@@ -20,6 +20,7 @@ from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
 from ..data_directory.files import Folder
 from ..sqltext.quoting import text_literal
+from ..system.next_step import NextStep
 from ..system.shell_command import exact_command, shell_command, tool_command
 from . import local_db
 from .application import Application, has_columns
@@ -138,7 +139,7 @@ class _Family(Application):
             copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
             raise Absent(
                 f"{directory}: not clustered, so only `{tool_command(*self.admin, 'sql')}` reaches its database",
-                advice=f"To read its files: {read}\n  To copy its database: {copy}",
+                advice=f"To read its files:\n  {read}\nTo copy its database:\n  {copy}",
             )
         return {"servers": ",".join(members), **member_pair(directory)}
 
@@ -245,7 +246,7 @@ class _Family(Application):
         """
         where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
         if not member.certificate:
-            return f"run: {self.dqshell(self.database, f'DELETE FROM nodes {where}')}"
+            return f"run:\n  {self.dqshell(self.database, f'DELETE FROM nodes {where}')}"
         sql = f"UPDATE nodes SET state = 0 {where}"
         remove = self.remove_command(member.name, member.address, is_lost=True)
         return self.how_to_run(f"{tool_command(*self.admin, 'sql', 'global', sql)} && {remove}", "another member")
@@ -289,24 +290,30 @@ class _Family(Application):
         if os.path.exists(path + mark):
             local_db.replace_raft_nodes(path, local_db.raft_nodes(path + mark))
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
         first = recovery.kept[0]
         homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(recovery.directory) for home in homes):
             folder = "database" if os.path.exists(local_db.path_of(recovery.directory)) else self.data
-            yield f"If this is a copy, put it back on {recovery.named(first)} as {folder} in {' or '.join(homes)}."
+            yield NextStep(
+                f"If this is a copy, put it back on {recovery.named(first)} as {folder} in {' or '.join(homes)}"
+            )
         if not is_corrected and not _is_unclustered(recovery):
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
             command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
-            yield f"Run there, while it is stopped: {command}"
+            yield NextStep("Run there, while it is stopped", command)
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
-            yield f"{self.removal_effect} Run this at once, before {self.title} adds the lost member again: {remove}"
+            yield NextStep(
+                f"{self.removal_effect} Run this at once, before {self.title} adds the lost member again", remove
+            )
         if recovery.lost and recovery.former_directory:
             read = exact_command("dqshell", "--directory", recovery.former_directory, self.database, _INSTANCES_SQL)
-            yield f"The deleted records stay in the files from before the recovery. This lists the instances: {read}"
+            yield NextStep(
+                "The deleted records stay in the files from before the recovery. This lists the instances", read
+            )
 
 
 class _Lxd(_Family):

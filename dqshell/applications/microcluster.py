@@ -21,6 +21,7 @@ from ..config.schema import Setting
 from ..data_directory.files import Folder, neighbour
 from ..sqltext.quoting import text_literal
 from ..system import small_files
+from ..system.next_step import NextStep
 from ..system.shell_command import tool_command
 from .application import Application, force_if, has_columns
 from .facts import Listed, MemberState, Phase, Recovered, Tables, UpgradeRequest
@@ -130,7 +131,7 @@ class Microcluster(Application):
         return self.tool, "cluster", "remove"
 
     def about_roles(self) -> str:
-        return f"To take a member down for a while, run: {self.dqshell('drain', 'NAME')}"
+        return f"To take a member down for a while, run:\n  {self.dqshell('drain', 'NAME')}"
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
         remove = self.remove_command(member.name, member.address, is_lost=True)
@@ -183,42 +184,44 @@ class Microcluster(Application):
             if not os.path.getsize(patch):
                 os.unlink(patch)
 
-    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[NextStep]:
         first = recovery.kept[0]
         if recovery.moved and not is_corrected:
             where = f"in the state directory of {recovery.named(first)}"
             if first in recovery.moved:
-                yield f"Write '{_address_line(first.address)}' into {_DAEMON} {where}."
+                yield NextStep(f"Write '{_address_line(first.address)}' into {_DAEMON} {where}")
             for member in recovery.moved:
                 file = f"{_TRUSTSTORE}/{recovery.name(member)}.yaml"
-                yield f"Write '{_address_line(member.address)}' into {file} {where}."
-            yield f"Write this into {_PATCH} {where}: {_moving_sql(recovery)}"
+                yield NextStep(f"Write '{_address_line(member.address)}' into {file} {where}")
+            yield NextStep(f"Write this into {_PATCH} {where}", _moving_sql(recovery))
         if self.directories and f"{self.directories[0]}/" not in os.path.realpath(recovery.directory):
             copied = "database"
             if recovery.moved and is_corrected:
                 copied = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}"
-            yield f"If this is a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}."
+            yield NextStep(
+                f"If this is a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}"
+            )
 
-    def steps_for_others(self, recovery: Recovered) -> Iterator[str]:
+    def steps_for_others(self, recovery: Recovered) -> Iterator[NextStep]:
         first, *others = recovery.kept
         if recovery.moved:
             truststore = _state_file(recovery.directory, _TRUSTSTORE)
-            yield f"Copy the files of {truststore} into that of {recovery.named(*others)}."
+            yield NextStep(f"Copy the files of {truststore} into that of {recovery.named(*others)}")
         for member in recovery.moved:
             if member != first:
-                yield f"Write '{_address_line(member.address)}' into {_DAEMON} of {recovery.named(member)}."
+                yield NextStep(f"Write '{_address_line(member.address)}' into {_DAEMON} of {recovery.named(member)}")
 
-    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
         """Yield the removal of each lost member, with a warning about the errors that it prints.
 
         A removal ends with calls to all other members. If one fails, only a heartbeat cleans the truststore.
         """
         steps = list(super().steps_for_lost(recovery))
         for step in steps[:-1]:
-            yield f"Expect an error about another lost member; it works all the same. {step}"
+            yield NextStep("Expect an error about another lost member; it works all the same. Run", step.command)
         yield from steps[-1:]
         if len(steps) > 1:
-            yield "Wait 20 seconds, until the truststore has forgotten them, too."
+            yield NextStep("Wait 20 seconds, until the truststore has forgotten them, too")
 
 
 class _MicroCloud(Microcluster):

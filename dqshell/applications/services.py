@@ -53,7 +53,7 @@ class Service:
 
 
 def _advice(effect: str, lead: str, command: str) -> str:
-    return f"{effect} {lead}: {command}".lstrip() if command else ""
+    return f"{effect} {lead}:\n  {command}".lstrip() if command else ""
 
 
 def lxd_service(name: str, directory: str) -> Service:

@@ -67,7 +67,7 @@ class LateAdvice(str):
 
 def _beginning_with(caution: str, text: str) -> str:
     """New advice may have been made by adding to the old, so that it has the caution already."""
-    return text if text.startswith(caution) else f"{caution}\n  {text}".rstrip()
+    return text if text.startswith(caution) else f"{caution}\n{text}".rstrip()
 
 
 class Error(Exception):

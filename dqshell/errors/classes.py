@@ -304,7 +304,7 @@ def how_to_find_out(
             "in place of the transfer below. To find out, run:"
         )
         steps.insert(0, command("dqshell", "transfer"))
-    return "\n  ".join([lead, *steps, "Once that test write has succeeded, look for your change with a SELECT."])
+    return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."
 
 
 MAY_STILL_ARRIVE: str = LateAdvice(lambda command: how_to_find_out(command, may_arrive=True))

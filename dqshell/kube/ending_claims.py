@@ -56,7 +56,7 @@ class Rescue(NamedTuple):
     loses_data: bool
 
     def __str__(self) -> str:
-        return f"{self.what} {self.cure} {self.command}"
+        return f"{self.what} {self.cure}\n  {self.command}"
 
 
 def ending_claims(query: Query) -> EndingClaims:

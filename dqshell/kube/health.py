@@ -21,7 +21,7 @@ def health_findings(query: Query, view: View) -> HealthFindings:
     claims = ending_claims(query)
     for rescue in rescues(claims.found.values()):
         findings = found.problems if rescue.loses_data else found.warnings
-        findings.append(Finding(rescue.what, f"{rescue.cure} {rescue.command}"))
+        findings.append(Finding(rescue.what, f"{rescue.cure}\n  {rescue.command}"))
     if claims.unreadable:
         unreadable = counted(claims.unreadable, "claim")
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
@@ -40,5 +40,5 @@ def health_findings(query: Query, view: View) -> HealthFindings:
     compaction = compaction_of(query)
     if compaction.is_behind:
         top = shell_command("dqshell", "kube", "top")
-        found.problems.append(Finding(f"Kubernetes' {compaction}", f"{top} says what to do"))
+        found.problems.append(Finding(f"Kubernetes' {compaction}", f"`{top}` says what to do"))
     return found

@@ -74,7 +74,7 @@ class Cause:
 
     @property
     def advice(self) -> str:
-        return f"{self.cure} {self.command}".rstrip()
+        return f"{self.cure}\n  {self.command}".rstrip()
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Collection, Container, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from threading import current_thread, main_thread
@@ -22,7 +22,7 @@ from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import note, raise_if_interrupted
 from ..system.keyboard import END_OF_INPUT
 from ..system.shell_command import GIVEN
-from .fitting import fitted
+from .fitting import fitted, table_width
 from .report import Place, explain, explain_as_json, json_line, shortened, without_keys
 from .wrapping import between_words
 
@@ -89,6 +89,7 @@ class Console(Listener):
         self._renderer: Renderer | None = None  # the latest renderer
         self._preferences: Preferences | None = None
         self._output_file: OutputFile | None = None
+        self._known_databases: Callable[[], list[str]] = list
         self._log = ""  # the path of the log
         self.log_to(self._verbosity.log)
 
@@ -103,6 +104,7 @@ class Console(Listener):
         """From now on, the results are those of this session."""
         self.environment.in_flight = session.in_flight
         self.environment.is_pressed = session.holds_snapshot
+        self._known_databases = lambda: session.known_databases
         GIVEN.values["known_cluster"] = session.cluster
 
     # Results.
@@ -201,6 +203,11 @@ class Console(Listener):
         raise_if_interrupted()
         self.write(text)
 
+    @property
+    def fits_tables(self) -> bool:
+        """Whether a table of our own may be laid out in another way, to fit the terminal."""
+        return self.on_terminal and self.settings.mode in ("auto", "table", "box")
+
     def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]]) -> None:
         """Show a small table of our own.
 
@@ -214,19 +221,18 @@ class Console(Listener):
                 self.write("".join(f"{text}\n" for text in objects))
             return
         texts = [tuple(map(_in_words, row)) for row in rows]
-        names = list(columns)
-        below: list[str] = []
-        if self.is_for_a_person and self.settings.mode in ("auto", "table", "box"):
-            names, texts, below = fitted(names, texts, self.environment.width)
+        if self.fits_tables and rows:
+            cells = [[safe(str(cell)) for cell in row] for row in (columns, *texts)]
+            if table_width(cells) > self.environment.width:
+                self.line("\n".join(fitted(cells, self.environment.width)))
+                return
         settings = copy(self.settings)
         settings.nullvalue = ""  # there is no NULL, from which the text NULL would have to be told
         with self.formatted(settings):
             renderer = self.renderer(fits=False)
-        renderer.columns(names)
+        renderer.columns(list(columns))
         renderer.rows(texts)
         renderer.finish()
-        for line in below:
-            self.line(line)
 
     def shown(self) -> None:
         """Some rows were written. Do not buffer them for long while more arrive."""
@@ -351,7 +357,8 @@ class Console(Listener):
     def error(self, error: Error, place: Place | None = None) -> None:
         """Report an error: what happened, to which node, what became of the statement, and what to do next."""
         self._log_line("\n".join(explain(error, place)))
-        text = "\n".join(explain(error, place, self.environment.width))
+        wraps = self.environment.stderr_is_terminal and not self.environment.is_dumb
+        text = "\n".join(explain(error, place, self.environment.width, wraps))
         try:
             if self._verbosity.as_json:
                 text = explain_as_json(error, place)
@@ -553,10 +560,12 @@ class Console(Listener):
 
     def no_such_database(self, database: str) -> str:
         """A message that a database does not exist, with the name that may have been meant."""
+        from ..driver.routing.database_names import which_databases  # only a mistake needs it
+
         message = f"Nothing was ever created in the database {database!r}."
         if self.usual_database:
             message += f" The usual one is {self.usual_database!r}."
-        return message
+        return f"{message} {which_databases(self._known_databases(), database)}"
 
     def joined(self, members: Sequence[ServerInfo]) -> None:
         """Report once where the given cluster.yaml differs from the members that the leader knows."""

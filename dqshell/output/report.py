@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ..errors import Effect, Error, Interrupted, Outcome, ProgrammingError, TimedOut, TransactionLost, Unavailable
 from ..errors.facts import describe
+from .wrapping import wrapped
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
@@ -32,13 +33,15 @@ class Place(NamedTuple):
         return f"line {self.line}"
 
 
-def explain(error: Error, place: Place | None = None, width: int = 0) -> list[str]:
+def explain(error: Error, place: Place | None = None, width: int = 0, wraps: bool = False) -> list[str]:
     """The lines of a message: what happened and what became of the statement; which statement; what to do next.
 
-    With the `width` of a screen, a syntax error also gets its line and a caret.
+    With the `width` of a screen, a syntax error also gets its line and a caret. If it `wraps`, what the nodes have said
+    is fitted to that width: no indented line is wrapped later.
     """
     lines = [_headline(error, place)]
-    lines += [f"  {line}" for line in getattr(error, "report", ())]
+    for line in getattr(error, "report", ()):
+        lines += wrapped(line, width, "  ", "    ") if wraps else [f"  {line}"]
     if error.statement is not None and _needs_statement(error, place):
         lines.append(f"  {shortened(error.statement)}")
     if width and isinstance(error, ProgrammingError):

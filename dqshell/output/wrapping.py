@@ -38,7 +38,3 @@ def wrapped(sentences: str, width: int, first: str = "", further: str = "") -> l
 def on_one_line(text: str) -> str:
     """A text that ends with a command on a line of its own, for output that has one line for each text."""
     return text.replace(":\n  ", ": ")
-
-
-def with_commands_apart(advice: str) -> str:
-    return advice

@@ -96,15 +96,15 @@ def _file_faults(inspection: Inspection, application: Application, view: View, a
     refill = _refill_advice(inspection, application, view, address)
     damage = sorted(inspection.damage, key=lambda diagnosis: diagnosis.fact)
     for diagnosis in damage[:_MAX_SHOWN_DIAGNOSES]:
-        step = " ".join([diagnosis.remedy, *diagnosis.to_type])
+        step = "\n  ".join([diagnosis.remedy, *diagnosis.to_type])
         if refill and diagnosis.is_loss:
             step = ""
         elif len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
-            step = f"For the remedy, run: {inspect}"
+            step = f"For the remedy, run:\n  {inspect}"
         file = os.path.join(directory, diagnosis.finding.file)
         yield Finding(f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means}", step, fact=diagnosis.fact)
     if more := damage[_MAX_SHOWN_DIAGNOSES:]:
-        yield Finding(f"has damage in {counted(len(more), 'more place')}", f"Run: {inspect}")
+        yield Finding(f"has damage in {counted(len(more), 'more place')}", f"Run:\n  {inspect}")
     if refill:
         yield Finding("can get all data from the others", refill, fact=Fact.DATA_LOST)
 
@@ -144,13 +144,15 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
         effect = service.stop_effect
     commands = " && ".join(step for step in steps if step)
     if service.start:
-        return f"Do that on this machine. {effect}".rstrip() + f" Run: {commands}"
+        return f"Do that on this machine. {effect}".rstrip() + f" Run:\n  {commands}"
     promotion = ""
     if application is PLAIN and INFO not in inspection.directory.foreign and member.role != SPARE:
         # No program assigns the roles, and only a running node can get one.
         assign = application.dqshell("assign", member.address, role_name(member.role))
         promotion = f" Once it runs, give it its role back with `{assign}`."
-    return f"Keep it stopped, and start it after the commands at the end, on this machine.{promotion} Run: {commands}"
+    return (
+        f"Keep it stopped, and start it after the commands at the end, on this machine.{promotion} Run:\n  {commands}"
+    )
 
 
 def _address_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[Finding]:
@@ -170,21 +172,21 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
         remove = application.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or application.dqshell("remove", address)
         join = f"Or move its data aside, remove it, and let it join again. {application.removal_effect}".rstrip()
-        return f"{join} To remove it, run this on another member: {remove}"
+        return f"{join} To remove it, run this on another member:\n  {remove}"
     first = "Or, if most voters have kept their addresses, start those, and run this check again."
     objection, instead = application.move_objection(())
     if objection:
         stop = application.service(inspection.place.path).stop_advice("To stop a member, run on its machine")
         return f"{first} Otherwise, stop all members. {instead} {stop}".rstrip()
     if command := application.recover_command(inspection.place.path):
-        return f"{first} Otherwise, stop all members, and run this only on the one with the newest data: {command}"
+        return f"{first} Otherwise, stop all members, and run this only on the one with the newest data:\n  {command}"
     members = inspection.directory.members
     force = ["--force"] if application.recovery_objection() else []
     if not members:
         return "Or run this check on the machine of a voter, because this node has no data."
     if len(members) == 1:
         words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS", *force]
-        return f"Or stop it, and on this machine run: {application.dqshell(*words)}"
+        return f"Or stop it, and on this machine run:\n  {application.dqshell(*words)}"
     return f"{first} Otherwise, {how_to_move(members, force)}."
 
 
@@ -200,7 +202,7 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
     if inspection.reason and address in absent.possible_nodes:
         return Finding(f"{running}, but cannot be asked", "Check the certificates, and see its log.")
     if inspection.running and address and not any(address in (node.address, node.listed_as) for node in view.nodes):
-        step = f"Here, run: {shell_command('dqshell', 'health', '-s', address)}"
+        step = f"Here, run:\n  {shell_command('dqshell', 'health', '-s', address)}"
         return Finding("is running, but was not asked, because the servers do not name that address", step)
     if inspection.running:
         step = f"See its log, or restart it. {service.restart_advice('For the restart, run')}".rstrip()
@@ -208,7 +210,7 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
             step = "Other voters name it as their leader, so keep it running. See its log, and check again."
         return Finding(f"{running}, and its files show no fault", step)
     if taken := why_running(inspection.place.path, [address]):
-        step = f"To see which program has it, run: {shell_command('ss', '-ltnp')}"
+        step = f"To see which program has it, run:\n  {shell_command('ss', '-ltnp')}"
         return Finding(f"may be unable to use its port: {taken}", step)
     # These are only notes if libdqlite on this machine is not affected. But the node's program may bring its own.
     for note in inspection.notes:
@@ -226,4 +228,4 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
 
 def _ending_with(command: str) -> str:
     """The end of a sentence that tells what to do: the application's command for it, if it has one."""
-    return f": {command}" if command else "."
+    return f":\n  {command}" if command else "."

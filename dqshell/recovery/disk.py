@@ -48,7 +48,7 @@ def emptied_files(directory: str) -> Iterator[tuple[str, str]]:
     for name in INFO, CLUSTER:
         if _size(directory, name) == 0:
             inspect = shell_command("dqshell", "inspect", directory)
-            yield f"may not start again, because its {name} is empty", f"For the remedy, run this here: {inspect}"
+            yield f"may not start again, because its {name} is empty", f"For the remedy, run this here:\n  {inspect}"
 
 
 def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
@@ -57,7 +57,7 @@ def dropped_files(directory: str) -> Iterator[tuple[str, str]]:
         inspect = shell_command("dqshell", "inspect", directory)
         cure = (
             f"This warning ends when you move the {PUT_ASIDE}* files out of the data directory. First check the disk, "
-            f"and run this here to see what they contain: {inspect}"
+            f"and run this here to see what they contain:\n  {inspect}"
         )
         yield (
             f"has put damaged data aside as {listed(names)}: its transactions are lost, unless another node had them",

@@ -61,7 +61,7 @@ def describe_losses(
         lost.append("a voter, a stand-by, a backup or an archive may have much newer data")
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
-        lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")
+        lost.append(f"perhaps lost: the last changes ({len(whole)} of {len(voters)} voters read)")
         lost += _how_to_find_out(source, used, ids)
     return _about_files(source, used) + lost + dropped
 
@@ -93,7 +93,7 @@ def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -
     if not unread:
         return []
     compare = shell_command("dqshell", "inspect", shown, "OTHER_DIR")
-    return [f"to find out, compare what is left of {', '.join(unread)}: {compare}"]
+    return [f"compare with {', '.join(unread)}:\n  {compare}"]
 
 
 def _notes(directory: DataDirectory, kind: str) -> list[str]:

@@ -14,6 +14,7 @@ from pathlib import Path
 from ..applications import PLAIN, Application
 from ..applications.facts import Recovered
 from ..system.atomic_file import explained
+from ..system.next_step import NextStep
 from ..system.scratch_folder import scratch_folder
 from ..wording import listed
 from . import placing
@@ -59,7 +60,7 @@ class NewMachine:
     def doubts(self) -> Iterator[str]:
         title = self.application.title
         if self.other:
-            yield f"the archive has the files of another member; to bring that one back, use --keep {self.other}"
+            yield f"the archive has the files of another member; to bring that one back, use `--keep {self.other}`"
         if self.lacks:
             yield f"the archive lacks {listed(self.lacks)} of this member, without which {title} does not work"
         if not self.application.files.is_tested:
@@ -95,7 +96,7 @@ class NewMachine:
         root = self.root or os.path.abspath(shown)
         return root, os.path.normpath(os.path.join(root, self.application.files.data))
 
-    def steps(self, shown: str) -> Iterator[str]:
+    def steps(self, shown: str) -> Iterator[NextStep]:
         """What puts the recovered directory, which the user calls `shown`, and the member's files in their places."""
         assert self.saved
         title = self.application.title
@@ -104,13 +105,12 @@ class NewMachine:
         is_in_place = os.path.realpath(place) == os.path.realpath(shown)
         if self.application is not PLAIN or not is_in_place:
             stop = self.application.service(place).stop
-            install = f"Install the same release of {title} as before, mount its disks, and stop it"
-            yield f"{install}: {stop}" if stop else f"{install}."
-        yield f"Give the data to its former owner alone: {placing.make_private(shown, self.saved.owner)}"
+            yield NextStep(f"Install the same release of {title} as before, mount its disks, and stop it", stop)
+        yield NextStep("Give the data to its former owner alone", placing.make_private(shown, self.saved.owner))
         if not is_in_place:
-            yield f"Copy it to where {title} had its data: {placing.copy_data(shown, place, replaced)}"
+            yield NextStep(f"Copy it to where {title} had its data", placing.copy_data(shown, place, replaced))
         if self.files:
             unpack = placing.unpack_files(os.path.join(place, MEMBER), root, replaced)
-            yield f"Put {listed(list(self.files), 6)} back: {unpack}"
+            yield NextStep(f"Put {listed(list(self.files), 6)} back", unpack)
         if not is_in_place and placing.is_inside(shown, place):
-            yield f"Move {shown} out of the data directory, which has a copy of its files now."
+            yield NextStep(f"Move {shown} out of the data directory, which has a copy of its files now")

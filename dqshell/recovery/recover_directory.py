@@ -213,10 +213,10 @@ def check_replaceable(directory: str) -> None:
     if not is_mount_point(directory):
         return
     copy = _unused_name(directory, COPY)
-    advice = f"Make a copy, and run this command on that: {shell_command('cp', '-a', directory, copy)}"
+    advice = f"Make a copy, and run this command on that:\n  {shell_command('cp', '-a', directory, copy)}"
     if not is_packed(directory):  # for an archive, the steps of the recovery say where the data goes
         back = copy_data(copy, directory, folder_for_replaced(copy))
-        advice += f"\nBefore the node starts, copy it back, which keeps the old files in {copy}{REPLACED}: {back}"
+        advice += f"\nBefore the node starts, copy it back, which keeps the old files in {copy}{REPLACED}:\n  {back}"
     raise Refused(f"{directory} is a mount point, so it cannot be replaced", advice=advice)
 
 

@@ -264,10 +264,11 @@ class Recovery:
             return os.path.abspath(self.source.shown)
         return next(iter(recover_directory.copies_before(self.target.path)), "")
 
-    def lines(self) -> list[str]:
-        """The whole plan as text."""
+    def lines(self, with_minor: bool = True) -> list[str]:
+        """The plan as text. Minor lines say only what the user expects."""
         members = ", ".join(f"{member.address} ({ROLE_NAMES[member.role]})" for member in self.kept)
-        lines = [f"newest data: {self.source.shown}, {self.source.position}"]
+        names_directories = with_minor or len(self.homes) > 1
+        lines = [f"newest data: {self.source.shown}, {self.source.position}"] if names_directories else []
         lines += [f"also read: {home.shown}, {home.position}" for home in self.homes if home is not self.source]
         lines.append(f"new cluster: {members}")
         lines += [f"new address: {new.address} instead of {old.address}" for old, new in self.moved]
@@ -276,14 +277,15 @@ class Recovery:
             if self.application.keeps_lost:
                 left_out += f"; spares until {self.application.title} removes them"
             lines.append(f"left out: {left_out}")
-        if stopped := [address for address in self.answers.stopped if address not in self._read_addresses]:
+        stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
+        if stopped and with_minor:
             lines.append(f"stopped, as the connection is refused: {', '.join(stopped)}")
         written = self.target.shown
         if self.source is not self.target:
             written += f" with the data of {self.source.shown}"
         if self.is_written:
             lines.append(f"already recovered with these members: {written}, which stays as it is")
-        else:
+        elif with_minor or self.source is not self.target:
             lines.append(f"to be written: {written}; the old directory is kept beside it")
         if not (self.machine or self._is_in_place) and (needed := self._not_beside):
             lines.append(f"not checked: whether the member's machine still has its {listed(needed)}, which it needs")
@@ -435,7 +437,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     if not source.directory.has_all_pages:
         raise Error(
             f"the snapshot in {source.shown} is damaged, and no node can start with it",
-            advice="Save what can be read: "
+            advice="Save what can be read:\n  "
             + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
         )
     if not source.directory.members:

@@ -31,7 +31,9 @@ from ..system.progress import ReportProgress
 from .page_file import is_machine_failure, open_database
 from .unknown_schema import THIS_SQLITE, cannot_read, load_schema, named, objects_of, simplify, skip_unknown
 
-ASK_THE_SERVER = "The server may have another version of SQLite. To check everything, run PRAGMA integrity_check there."
+ASK_THE_SERVER = (
+    "The server may have another version of SQLite. To check everything, run `PRAGMA integrity_check` there."
+)
 
 _STEPS_PER_INTERRUPT_CHECK = 1_000_000  # steps of SQLite's virtual machine between two checks for an interrupt
 _PAGES_AT_ONCE = 1024  # that are copied between two checks for an interrupt

@@ -145,9 +145,9 @@ def _mending(path: str, directory: str) -> str | None:
             # Only root's files change: ~/.local also has those of the user's containers.
             top = min(step, directory, key=len)
             command = exact_command("sudo", "chown", "-R", "--from=root", f"{user}:{os.getegid()}", f"{top}/")
-            return f"Root has left files in your folder. To take them back, run: {command}"
+            return f"Root has left files in your folder. To take them back, run:\n  {command}"
     if directory in _steps(ours[-1]) and ours[-1] == list(owners)[-1]:
-        return f"To allow it, run: {exact_command('chmod', '-R', 'u+rwX', directory)}"
+        return f"To allow it, run:\n  {exact_command('chmod', '-R', 'u+rwX', directory)}"
     return None
 
 

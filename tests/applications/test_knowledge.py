@@ -159,14 +159,14 @@ def test_a_recovery_of_microcluster_lists_each_file_that_needs_a_new_address(tmp
     first, second = StoredMember(1, "new1.invalid:1", 0), StoredMember(2, "new2.invalid:1", 0)
     recovery = Recovered(str(tmp_path / "database"), [first, second], [], [first, second], {1: "m1", 2: "m2"})
     application = applications.by_name("microovn")
-    assert list(application.steps_before_start(recovery, is_corrected=False)) == [
+    assert list(map(str, application.steps_before_start(recovery, is_corrected=False))) == [
         Facts(f"address: {first.address}", "daemon.yaml", "m1"),
         Facts(f"address: {first.address}", "truststore/m1.yaml"),
         Facts(f"address: {second.address}", "truststore/m2.yaml"),
         Facts("patch.global.sql", "UPDATE", first.address, second.address),
         Facts("If this is a copy", "/var/snap/microovn/common/state"),
     ]
-    assert list(application.steps_for_others(recovery)) == [
+    assert list(map(str, application.steps_for_others(recovery))) == [
         Facts(tmp_path / "truststore", "m2"),
         Facts(f"address: {second.address}", "daemon.yaml", "m2"),
     ]

@@ -24,7 +24,6 @@ from dqshell.config.merged import Configuration
 from dqshell.driver import Session
 from dqshell.errors import Busy
 from dqshell.kube.kubectl import kubectl
-from dqshell.output.wrapping import between_words
 from dqshell.system.shell_command import GIVEN
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE
@@ -48,7 +47,6 @@ NOT_ADVICE: dict[str, str | tuple[str, ...]] = {
     "monitoring/watch.py": "dqshell nodes, every",
     "monitoring/metrics.py": "Whether dqshell health is green",
     "commands/sql/run.py": "To begin:",  # examples
-    "output/wrapping.py": ("  dqshell sql ", "  dqshell health ", "  dqshell transfer "),
 }
 
 
@@ -250,14 +248,6 @@ def test_advice_changes_the_same_database(live: Running) -> None:  # noqa: F811
     done = live.kube("get", "cm", "a", "-n", "shop", code=1)
     assert within(*printed(done, "kube undelete"), "--yes").code == 0
     live.kube("get", "cm", "a", "-n", "shop")
-
-
-def test_a_line_is_not_broken_between_a_command_and_its_options() -> None:
-    command = "dqshell remove a.invalid:9001 -C 'my cluster. Yes'"
-    for text in (f"First run `{command}`, and then wait.", f"First of all, run: {command}"):
-        lines = between_words(text, 30).split("\n")
-        assert len(lines) > 1
-        assert any(command in line for line in lines)
 
 
 def test_repeated_advice_is_parsed_once_and_follows_the_given_options(monkeypatch):

@@ -9,7 +9,6 @@ from collections.abc import Iterator
 import pytest
 
 from dqshell.commands.framework.kept_sudo import typed_sudo
-from dqshell.output.wrapping import between_words
 from dqshell.system.shell_command import GIVEN, remote_command, shell_command, tool_command
 from tests.addresses import NOBODY
 from tests.cli.program import within
@@ -85,13 +84,3 @@ def test_an_anonymous_report_has_no_variables(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr("dqshell.monitoring.report.Report.page", lambda *_: [shell_command("dqshell", "nodes")])
     done = within("report", "--anonymous", "-s", NOBODY, SUDO_COMMAND=TYPED, LXD_DIR="/srv/acme")
     assert done.stdout == "dqshell nodes\n"
-
-
-@pytest.mark.parametrize("command", ["sudo HOME=/home/ada dqshell undrain n1", "incus cluster restore a-long-name"])
-def test_a_terminal_shows_a_command_on_one_line(command: str) -> None:
-    for text in f"First of all, run `{command}`, and then wait.", f"First of all, run: {command}":
-        assert command in between_words(text, 30)
-
-
-def test_sudo_stays_with_dqshell_in_the_middle_of_a_sentence() -> None:
-    assert "sudo A=b dqshell kube top" in between_words("It is slow; sudo A=b dqshell kube top says why.", 25)

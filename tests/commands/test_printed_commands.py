@@ -1,4 +1,4 @@
-"""Walk the source, so that no suggested command goes without sudo, or without the machine on which to run it.
+"""Walk the source, so that no suggested command goes without sudo, its marks, or the machine on which to run it.
 
 test_kept_options.py does the same for the options of dqshell's own commands.
 """
@@ -14,6 +14,7 @@ import pytest
 from dqshell import applications
 from dqshell.system.shell_command import GIVEN, PROGRAMS, Sudo
 from tests.commands.hints import PACKAGE
+from tests.commands.unmarked import of_the_program, unmarked
 
 _MAKERS = ("shell_command", "exact_command", "remote_command")
 _TOOLS = tuple(application.tool for application in applications.ALL)
@@ -42,6 +43,18 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "recovery/new_machine.py": "steps",  # the step before them leads to that machine
     "applications/application.py": "steps_for_lost",
     "recovery/causes.py": ("_refill_advice", "_process_advice"),  # they continue "the node of this machine"
+}
+
+# Parts of the texts that only seem to have an unmarked command.
+NO_COMMANDS = {
+    "cluster/maintenance/rolling/restart.py": ["process {pid}"],
+    "cluster/status/absences.py": ["{with_command}"],
+    "commands/sql/resuming.py": ["the shell command at"],
+    "monitoring/local_node.py": ["{cure} {restart}", "{_restart_command("],  # whole sentences
+    "monitoring/metrics.py": ["Whether dqshell health"],
+    "monitoring/report.py": ["# dqshell report"],
+    "output/steps.py": ["{indent}"],
+    "recovery/app_files.py": ["{recover}."],  # a whole sentence
 }
 
 
@@ -95,6 +108,26 @@ def test_no_command_in_a_message_bypasses_the_rules() -> None:
 )
 def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
+
+
+@pytest.mark.thorough
+def test_every_command_is_in_backticks_or_on_an_indented_line() -> None:
+    wrong = [
+        f"{file}:{line}: {text}"
+        for file, line, text in of_the_program()
+        if not any(part in text for part in NO_COMMANDS.get(file, ()))
+    ]
+    assert not wrong, "\n".join(wrong)
+
+
+@pytest.mark.parametrize("command", ["{shell_command('ss')}", "{look}", "{made()}", "{service.stop}", "dqshell nodes"])
+@pytest.mark.parametrize(("form", "count"), [("Run: %s", 1), ("Run `%s`.", 0), (r"Run:\n  %s", 0)])
+def test_the_search_follows_variables_and_functions(command: str, form: str, count: int) -> None:
+    sources = {
+        "one.py": "def made(): return tool_command('lxc')",
+        "other.py": f'def hint(): look = made(); return f"{form % command}"',
+    }
+    assert len(list(unmarked(sources))) == count
 
 
 @pytest.mark.parametrize("application", applications.ALL, ids=lambda application: application.name)

@@ -16,7 +16,8 @@ CONFIG = "/home/op/.config/dqshell/config.toml"
 
 def advice(host: Host, command: str, about: str) -> str:
     """The line that has these words; "" if there is none."""
-    return next((line for line in host.run(command, code=None).text.splitlines() if about in line), "")
+    text = host.run(command, code=None).text.replace(":\n  ", ": ")
+    return next((line for line in text.splitlines() if about in line), "")
 
 
 def command_in(line: str) -> str:

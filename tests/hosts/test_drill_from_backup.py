@@ -131,7 +131,7 @@ def test_members_that_were_renamed_or_have_left(rack: Rack, kind: type[Incus]) -
     application.hosts.pop().cut_power()
     said = restore(application, one).err
     assert "former will belong to n2" in said
-    [remove] = re.findall(r"run: (.*cluster remove.*)", said)
+    [remove] = re.findall(r"run:\s+(.*cluster remove.*)", said)
     one.run(remove)
     check_after_reboot(application)
 

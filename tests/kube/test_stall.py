@@ -168,7 +168,9 @@ def test_the_cure_has_the_services_of_the_application(settled: File) -> None:
     renew(settled, 10, 100)
     stall = stall_of(lambda sql, *params: settled.run(sql, params), applications.by_name("microk8s"))
     assert stall is not None
-    assert stall.advice.endswith(": snap restart microk8s.daemon-k8s-dqlite && snap restart microk8s.daemon-kubelite")
+    assert stall.advice.endswith(
+        ":\n  snap restart microk8s.daemon-k8s-dqlite && snap restart microk8s.daemon-kubelite"
+    )
 
 
 def test_top_and_health_say_the_same_on_real_nodes(live: Running) -> None:

@@ -12,7 +12,6 @@ from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
 from dqshell.output.console import Console
 from dqshell.output.progress import ProgressLine
 from dqshell.output.report import explain
-from dqshell.output.fitting import fitted
 from dqshell.render.settings import Settings
 from dqshell.system.environment import Environment
 from tests.clock import Clock
@@ -149,13 +148,6 @@ def test_progress_tells_how_long_the_rest_will_take(seconds: int, left: str, mon
     clock.sleep(seconds)
     line.update(2_000_000, 50 * seconds)
     assert said(shown.environment.stderr) == Facts("25% of 8.0 MB", "50/s", f"{left} left")
-
-
-def test_a_narrow_table_drops_empty_columns_first_and_moves_wide_ones_below_it() -> None:
-    names = ["id", "address", "weight", "error"]
-    rows = [("1", "n1", "", ""), ("2", "n2", "", "connection refused")]
-    assert fitted(names, rows, 40) == (["id", "address", "error"], [("1", "n1", ""), ("2", "n2", rows[1][3])], [])
-    assert fitted(names, rows, 30) == (["id", "address"], [("1", "n1"), ("2", "n2")], ["n2: connection refused"])
 
 
 def test_a_paragraph_is_broken_between_words_only_on_a_terminal() -> None:

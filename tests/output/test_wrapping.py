@@ -2,6 +2,9 @@
 
 import pytest
 
+from dqshell.driver.routing.finding import Finding
+from dqshell.errors import NoLeader
+from dqshell.output.report import explain
 from dqshell.output.wrapping import between_words, wrapped
 
 COMMANDS = ["microceph cluster remove node-3 --force", "dqshell inspect '/srv/a`b c/d. Then e'", "DELETE FROM t, u;"]
@@ -20,6 +23,16 @@ def test_a_marked_command_stays_whole_and_the_rest_fits(command, form):
 
 def test_nothing_else_is_taken_for_a_command():
     assert between_words("hint: Run: dqshell is -q here", 20) == "hint: Run: dqshell\n  is -q here"
+
+
+def test_no_full_stop_is_added_to_a_command():
+    assert Finding("", "start it:\n  snap start lxd").hint == "Start it:\n  snap start lxd"
+
+
+def test_what_the_nodes_have_said_is_wrapped_although_it_is_indented():
+    error = NoLeader("no leader", report=["n1: cannot connect: connection refused"])
+    assert explain(error, width=30, wraps=True)[1:3] == ["  n1: cannot connect:", "    connection refused"]
+    assert explain(error, width=30)[1] == f"  {error.report[0]}"
 
 
 def test_sentences_can_stand_beside_a_label():

@@ -85,7 +85,7 @@ def lay_out(path: Path, layout: str, disk: Path) -> None:
 
 
 def commands(text: str) -> list[str]:
-    return re.findall(r"(?m): ((?:chown|mkdir|cp) .*)$", text)
+    return re.findall(r"(?m):\s+((?:chown|mkdir|cp) .*)$", text)
 
 
 def type_in(*lines: str, **variables: str) -> list[int]:

@@ -73,6 +73,10 @@ def test_the_source_is_the_newest_of_the_soundest_logs(better, worse):
     assert plan(home(2, better), home(1, worse)).source.shown == "dir2"
 
 
+def steps_of(recovery):
+    return map(str, next_steps(recovery))
+
+
 def test_a_log_that_contradicts_the_others_is_not_the_source():
     homes = [home(1, log(12)), home(2, log(10)), home(3, log(11))]
     for one, checksum in zip(homes, (7, 8, 8), strict=True):
@@ -190,9 +194,9 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
 def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, obstacles):
     found = plan(home(1, log(10, flaw)), application="microk8s", library=library)
     assert found.obstacles == list(map(Facts, obstacles))
-    for text in "\n".join(found.lines()), "\n".join(next_steps(found)):
+    for text in "\n".join(found.lines()), "\n".join(steps_of(found)):
         assert all(obstacle in text for obstacle in found.obstacles)
-    assert (Facts("dqshell backup", "--directory dir1") in next_steps(found)) == bool(obstacles)
+    assert (Facts("dqshell backup", "--directory dir1") in steps_of(found)) == bool(obstacles)
 
 
 def test_the_plan_names_source_target_and_members():
@@ -208,7 +212,7 @@ def test_the_plan_names_source_target_and_members():
 
 
 def test_the_data_of_the_lost_nodes_is_moved_aside_and_then_the_voter_starts_first():
-    assert list(next_steps(plan(home(2), keep=(1, 2)))) == [
+    assert list(steps_of(plan(home(2), keep=(1, 2)))) == [
         Facts(address(3), "aside", "--undo dir2", f"--move {address(2)}", f"--move {address(1)}"),
         Facts("Start", address(2)),
         Facts("Start", address(1)),
@@ -228,15 +232,15 @@ def test_the_data_of_the_lost_nodes_is_moved_aside_and_then_the_voter_starts_fir
     ],
 )
 def test_the_other_nodes_of_an_app_must_learn_of_new_addresses(kind, keep, moves, files):
-    steps = list(next_steps(plan(home(1, kind=kind), keep=keep, moves=moves)))
+    steps = list(steps_of(plan(home(1, kind=kind), keep=keep, moves=moves)))
     assert [step for step in steps if ".yaml" in step] == files
     assert (Facts("dqshell", "assign") in steps) == (kind == BARE)
 
 
 def test_the_steps_of_an_application_concern_only_the_nodes_that_there_are():
-    alone = list(next_steps(plan(home(1), application="lxd")))
+    alone = list(steps_of(plan(home(1), application="lxd")))
     assert (sum(step == Facts("Start") for step in alone), Facts("dqshell", "add") in alone) == (1, False)
-    assert Facts("truststore", address(2)) in next_steps(
+    assert Facts("truststore", address(2)) in steps_of(
         plan(home(1), keep=(1, 2), moves={1: NEW}, application="microceph")
     )
 
@@ -298,4 +302,4 @@ def test_an_archive_is_recovered_again_if_its_files_for_the_member_have_gone(tmp
 
 @pytest.mark.parametrize(("application", "is_offered"), [("microk8s", True), ("lxd", False), ("microceph", False)])
 def test_a_move_is_offered_only_where_it_protects(application, is_offered):
-    assert ("--move" in next(next_steps(plan(home(1), application=application)))) == is_offered
+    assert ("--move" in next(steps_of(plan(home(1), application=application)))) == is_offered

@@ -45,9 +45,9 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Result
     check_reads(kine.session, console)
     _show(call, plan, is_dry)
     steps = list(plan.steps)
-    if not steps:
+    if not steps and not (is_dry and console.on_terminal):  # there, the answer of a dry run says it
         call.tell("nothing to do")
-    elif not is_dry:
+    if steps and not is_dry:
         confirm_for_database(_question(plan), console, kine.session)
         written = Written()
         plan = _write(call, kine, plan, make_draft, written)
@@ -56,6 +56,8 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Result
     before = {"objects": sorted({str(step.key) for step in steps if step.action is not Action.CREATE})}
     after = {"objects": sorted({str(step.key) for step in steps if step.action is not Action.DELETE})}
     result = Result.change(steps=_in_words(steps), dry_run=is_dry, before=before, after=after)
+    if is_dry and plan.is_partial:
+        result = result.real_run_would("do only a part: see the warnings" if steps else "fail: see the warnings")
     return result.with_exit_code(ExitCode.FAILED if plan.is_partial else ExitCode.OK)
 
 
@@ -97,9 +99,9 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     for volume in plan.erased:
         options.warn(console, f"Kubernetes may erase the data of the volume {volume}")
     if any(step.action is Action.RETAIN for step in plan.steps):
-        call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.")
+        call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.", wraps=True)
     if plan.steps:
-        call.tell("This bypasses Kubernetes' admission, validation and finalizers.")
+        call.tell("This bypasses Kubernetes' admission, validation and finalizers.", wraps=True)
 
 
 def _question(plan: plans.WritePlan) -> str:
@@ -138,7 +140,7 @@ def _write(
 
 def _advise(call: Call, lines: Iterable[str]) -> None:
     """The advice is about the data of volumes, so neither -f nor -q may hide it."""
-    show = call.console.caveat if call.has_format else call.console.line
+    show = call.console.caveat if call.has_format else call.console.paragraph
     for line in lines:
         show(line)
 

@@ -18,6 +18,7 @@ from ...kube.resources import DEFINITIONS, NAMESPACES, SERVICES
 from ...kube.sources import Source
 from ...output.console import Console
 from ...output.steps import step_lines
+from ...system.next_step import NextStep
 from ...system.shell_command import GIVEN, shell_command
 from ...wording import counted, listed
 from ..framework.call import Call
@@ -80,9 +81,9 @@ def export(
     return result
 
 
-def _result(console: Console, done: str, to: str, count: int, next_steps: list[str], is_complete: bool) -> Result:
+def _result(console: Console, done: str, to: str, count: int, steps: list[NextStep], is_complete: bool) -> Result:
     result = Result.record(
-        *step_lines(done, next_steps, console), to=to, exported=count, complete=is_complete, next_steps=next_steps
+        *step_lines(done, steps, console), to=to, exported=count, complete=is_complete, next_steps=list(map(str, steps))
     )
     return result.with_exit_code(ExitCode.OK if is_complete else ExitCode.FAILED)
 
@@ -114,11 +115,12 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
     if exported.has_large:  # otherwise kubectl repeats each manifest in an annotation, whose size is limited
         apply.append("--server-side")
     apply.append("-f")
-    steps = [shell_command(*apply, path)]
+    commands = [shell_command(*apply, path)]
     if exported.has_definitions:  # custom resources are refused until their definitions are established
         definitions = os.path.join(path, manifests.DEFINITIONS_FILE)
         wait = shell_command("kubectl", "wait", "--for=condition=Established", "-f", definitions)
-        steps[:0] = [shell_command(*apply, definitions), wait]
+        commands[:0] = [shell_command(*apply, definitions), wait]
+    steps = [NextStep("", command) for command in commands]
     done = f"{path} has {counted(exported.written, 'object')}"
     return _result(console, done, path, exported.written, steps, not (exported.problems or source.is_damaged))
 
@@ -127,7 +129,7 @@ def _tell_how_to_read(console: Console, path: str) -> None:
     """Under sudo, only root can read the export, and only the user has the credentials for the new cluster."""
     if GIVEN.sudo() and (user := console.environment.variables.get("SUDO_USER")):
         chown = shell_command("chown", "-R", "--", f"{user}:", path)
-        console.notice(f"to let your kubectl read the files, first run: {chown}")
+        console.notice(f"to let your kubectl read the files, first run:\n  {chown}")
 
 
 def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.Exported) -> None:
@@ -151,13 +153,14 @@ def _to_etcd(console: Console, source: Source, etcd: Etcd) -> Result:
     copied = etcd.copy(source.kine, console.progress)
     if source.is_running and (written := source.kine.revision() - revision):
         options.warn(console, f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
-    steps = [
-        "If an API server has run since the copied state, stop all API servers, and export again into a new etcd.",
-        f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one.",
-        "Restart all kubelets, controllers and operators: revisions start again, so their watches would miss changes.",
+    texts = [
+        "If an API server has run since the copied state, stop all API servers, and export again into a new etcd",
+        f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one",
+        "Restart all kubelets, controllers and operators: revisions start again, so their watches would miss changes",
     ]
+    steps = [NextStep(text) for text in texts]
     if source.has_revisions:
-        bump = f"--bump-revision {revision + 1_000_000} --mark-compacted"
-        steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
+        restore = f"etcdutl snapshot restore FILE --bump-revision {revision + 1_000_000} --mark-compacted"
+        steps[-1] = NextStep(f"{texts[-1]}. Or, before step 2, save a snapshot of etcd, and run", restore)
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"
     return _result(console, done, etcd.url, copied.keys, steps, not source.is_damaged)

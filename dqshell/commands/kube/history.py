@@ -17,7 +17,8 @@ from ...kube import printing
 from ...kube.catalog import ObjectCatalog
 from ...kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
 from ...kube.sources import Past, moment
-from ...output.console import Console
+from ...output.console import Console, safe
+from ...output.wrapping import wrapped
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
@@ -68,7 +69,7 @@ def history(
     begin = None if since is None else moment(since)
     with options.chosen_source(call, Past(since=begin)) as source:
         if not source.has_revisions:
-            advice = f"This lists its objects: {shell_command('dqshell', 'kube', 'get')}"
+            advice = f"This lists its objects:\n  {shell_command('dqshell', 'kube', 'get')}"
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice=advice)
         resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)
@@ -105,9 +106,9 @@ def _show(
     elif format:
         _show_table(console, records)
     else:
-        longest = _MAX_VALUE_CHARACTERS if console.is_for_a_person else None
+        width = console.environment.width if console.is_for_a_person else None
         for change in selected:
-            for line in _lines(change, entries, longest):
+            for line in _lines(change, entries, width):
                 console.line(line)
             console.shown()
 
@@ -191,26 +192,31 @@ def _json_text(value: object) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
-def _lines(change: ObjectChange, entries: Mapping[int, int], longest: int | None) -> Iterator[str]:
-    """Yield the lines that show a change to people. `longest` limits the length of values on a terminal."""
+def _lines(change: ObjectChange, entries: Mapping[int, int], width: int | None) -> Iterator[str]:
+    """Yield the lines that show a change to people. `width`: that of the terminal, if it is one."""
     time = "?"
     if change.time is not None:
         time = strftime("~%Y-%m-%d %H:%M:%S", localtime(change.time))
-    if longest is not None:  # a terminal is narrow, so leave out today's date
+    if width:  # a terminal is narrow, so leave out today's date
         time = time.replace(strftime("%Y-%m-%d "), "")
     title = f"{change.revision}  {time}  {change.change} {change.key}"
     if change.by:
         title += f" by {change.by}"
     if change.revision in entries:
         title += f" (entry {entries[change.revision]})"
-    yield title.replace("\n", "\\n")
+    title = title.replace("\n", "\\n")
+    yield from wrapped(safe(title), width, further="  ") if width else [title]
     for difference in change.differences:
-        yield f"    {difference.field}: {_old_and_new(difference, longest)}"
+        yield from _old_and_new(difference, width)
     if change.note:
-        yield f"    ({change.note})"
+        yield from wrapped(f"({change.note})", width, "    ", "    ") if width else [f"    ({change.note})"]
 
 
-def _old_and_new(difference: Difference, longest: int | None) -> str:
-    """Return both values as "old -> new". Long ones are shown from shortly before the place where they differ."""
+def _old_and_new(difference: Difference, width: int | None) -> list[str]:
+    """The lines for "field: old -> new". Long values are shown from shortly before the place where they differ."""
     old, new = ("(none)" if value is None else _json_text(value) for value in (difference.old, difference.new))
-    return " -> ".join(shorten_pair(old, new, longest))
+    old, new = shorten_pair(old, new, _MAX_VALUE_CHARACTERS if width else None)
+    line = f"    {difference.field}: {old} -> {new}"
+    if width and len(line) > width:
+        return [f"    {difference.field}:", f"         {old}", f"      -> {new}"]
+    return [line]

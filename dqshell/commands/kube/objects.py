@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from copy import copy
 from itertools import chain
 from time import time
 
@@ -77,9 +78,13 @@ def get(
         elif output == "name":
             display.names(objects)
         else:
-            display.table(
-                objects, has_resource=len(resources) != 1, has_namespace=namespace is None, is_wide=output == "wide"
-            )
+            settings = copy(console.settings)
+            if console.on_terminal and not format and settings.mode == "table":
+                settings.set_mode("auto")  # which keeps to the width
+            with console.formatted(settings):
+                display.table(
+                    objects, has_resource=len(resources) != 1, has_namespace=namespace is None, is_wide=output == "wide"
+                )
         if resources and not any(resource.is_namespaced for resource in resources):
             namespace = None  # it did not limit the search, so the notice about an empty list must not name it
         display.finish(namespace)
@@ -100,7 +105,7 @@ def _objects_named(
             missing = split(key)
             if missing and catalog.kine.latest(key) is not None:  # a tombstone
                 undelete = shell_command("dqshell", "kube", "undelete", *missing.words)
-                advice = f"It was deleted. To bring it back: {undelete}"
+                advice = f"It was deleted. To bring it back:\n  {undelete}"
             raise Error(f"{missing} not found", advice=advice)
         objects.append(stored)
     return objects

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, astuple
-from textwrap import wrap
 from typing import Any
 
 import click
@@ -20,6 +19,7 @@ from ...kube.usage import MAX_SHOWN_KEYS, Share, Usage, survey
 from ...kube.values import short_size
 from ...kube.verdict import MAX_SINGLE_FINDINGS, Verdict, judge
 from ...output.console import Cell, Console
+from ...output.wrapping import on_one_line, wrapped
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
@@ -124,7 +124,7 @@ def _as_object(usage: Usage, contents: Contents, verdict: Verdict) -> dict[str, 
         ],
         "encrypted": dict(contents.encrypted),
         "partly_unknown": dict(contents.unknown),
-        "verdict": [{"finding": cause.what, "advice": cause.advice or None} for cause in verdict.findings],
+        "verdict": [{"finding": cause.what, "advice": on_one_line(cause.advice) or None} for cause in verdict.findings],
         "checked": verdict.checked,
         "unchecked": verdict.unchecked,
     }
@@ -143,7 +143,7 @@ def _rows(usage: Usage, contents: Contents, verdict: Verdict) -> list[Sequence[C
     texts = {
         "checked": [listed(verdict.checked)],
         "unchecked": verdict.unchecked,
-        "verdict": [f"{cause.what} {cause.advice}".strip() for cause in verdict.findings],
+        "verdict": [f"{cause.what} {on_one_line(cause.advice)}".strip() for cause in verdict.findings],
     }
     rows += [(section, None, None, None, None, text) for section in texts for text in texts[section]]
     return rows
@@ -185,14 +185,14 @@ def _show_usage(console: Console, usage: Usage) -> None:
 
 def _show_verdict(console: Console, usage: Usage, contents: Contents, verdict: Verdict) -> None:
     for line in _unreadable(usage, contents):
-        console.line(line)
+        console.paragraph(line)
     if len(contents.undecodable) > MAX_SINGLE_FINDINGS:  # the verdict names only so many
         for key, why in contents.undecodable.items():
             console.line(f"undecodable: {key}: {why}")
     if verdict.causes:
-        _show_wrapped(console, f"checked: {listed(verdict.checked)}")
+        console.paragraph(f"checked: {listed(verdict.checked)}")
     for text in verdict.unchecked:
-        _show_wrapped(console, f"not checked: {text}")
+        console.paragraph(f"not checked: {text}")
     if verdict.causes or verdict.unchecked:
         console.line("")
     for cause in verdict.findings:
@@ -225,5 +225,5 @@ def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
 
 def _show_wrapped(console: Console, text: str, indent: str = "") -> None:
     width = console.environment.width if console.is_for_a_person else 1000
-    for line in wrap(text, width - 3, break_long_words=False, break_on_hyphens=False):
-        console.line(indent + line)
+    for line in wrapped(text, width, indent, indent):
+        console.line(line)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from textwrap import wrap
 
 import click
 
@@ -14,7 +13,7 @@ from ...driver.routing.next_steps import choose
 from ...errors import ExitCode
 from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields
-from ...output.wrapping import between_words
+from ...output.wrapping import between_words, wrapped
 from ...recovery.data_owner import application_of, owner_of
 from ...recovery.data_places import find_data
 from ...recovery.diagnosis import Diagnosis
@@ -29,7 +28,7 @@ from ..framework.options import data_options, output_options
 from ..framework.parsing import DIRECTORY, Command
 from ..framework.result import Result
 
-_WIDTH_COLUMNS = 79
+_WIDTH_COLUMNS = 80
 _MAX_DESCRIBED_FILES = 10  # damaged files that are described
 _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
@@ -175,7 +174,8 @@ def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
             yield f"  note: {note.finding.file}"
         else:
             yield "  note"
-        yield from _paragraph(f"{_sentence(note.finding.what)} {note.means} {note.advice}", "    ")
+        yield from _paragraph(f"{_sentence(note.finding.what)} {note.means} {note.remedy}", "    ")
+        yield from (f"      {line}" for line in note.to_type)
     yield from _damage_and_losses(inspection)
 
 
@@ -248,9 +248,8 @@ def _labelled_line(label: str, text: str) -> str:
     return f"  {label:<12}{text}"
 
 
-def _labelled_text(label: str, text: str) -> Iterator[str]:
-    width = _WIDTH_COLUMNS - len(_labelled_line("", ""))  # what is left beside the labels
-    return _labelled_rows(label, [[line] for line in wrap(text, width)])
+def _labelled_text(label: str, text: str) -> list[str]:
+    return wrapped(text, _WIDTH_COLUMNS, _labelled_line(label, ""), _labelled_line("", ""))
 
 
 def _labelled_rows(label: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
@@ -281,14 +280,7 @@ def _sentence(text: str) -> str:
 
 
 def _paragraph(text: str, indent: str) -> list[str]:
-    return wrap(
-        text,
-        _WIDTH_COLUMNS,
-        initial_indent=indent,
-        subsequent_indent=indent,
-        break_long_words=False,
-        break_on_hyphens=False,
-    )
+    return wrapped(text, _WIDTH_COLUMNS, indent, indent)
 
 
 def _describe_differences(inspections: Sequence[Inspection], newest: Inspection) -> Iterator[str]:

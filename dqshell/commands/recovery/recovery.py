@@ -16,7 +16,7 @@ from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
-from ...output.wrapping import with_commands_apart
+from ...output.wrapping import on_one_line
 from ...recovery import recover_directory
 from ...recovery.data_owner import application_of
 from ...recovery.data_places import DataPlace, find_data
@@ -110,24 +110,29 @@ def recover(
         _check_application(homes, call.application, force)
         recovery = plan(homes, nodes, moves, call.application, installed_version, call.environment.variables)
         recovery.answers = _ask_all(call, recovery)
-        _show_plan(call, recovery, dry_run, force)
-        _check_target(console, recovery, dry_run)
+        _show_plan(call, recovery, dry_run)
+        refusals = _check_dangers(console, recovery, dry_run, force)
         if dry_run:
-            call.show(_result(call, recovery, dry_run=True))
-        elif recovery.is_written:
+            _end_dry_run(call, recovery, refusals)
+            return
+        recover_directory.check_replaceable(recovery.target.path)
+        if recovery.is_written:
             _repeat_steps(call, recovery)
         else:
             _carry_out(call, recovery, force)
 
 
-def _check_target(console: Console, recovery: Recovery, dry_run: bool) -> None:
-    """Raise Refused before the question if the directory cannot be replaced. A dry run only warns."""
-    try:
-        recover_directory.check_replaceable(recovery.target.path)
-    except Refused:
-        if not dry_run:
-            raise
-        console.caveat(f"a real run would be refused: {recovery.target.shown} is a mount point")
+def _end_dry_run(call: Call, recovery: Recovery, refusals: list[str]) -> None:
+    """Say whether a real run would go ahead. `refusals`: the dangers that would stop it."""
+    if recover_directory.is_mount_point(os.path.realpath(recovery.target.path)):
+        refusals = [*refusals, f"{recovery.target.shown} is a mount point"]
+    result = _result(call, recovery, dry_run=True)
+    if refusals:
+        call.console.caveat(f"a real run would be refused: {joined(*refusals)}")
+        result = result.real_run_would("be refused")
+    elif recovery.is_written:
+        result = result.real_run_would("only repeat the next steps")
+    call.show(result)
 
 
 def _ask_all(call: Call, recovery: Recovery) -> Answers:
@@ -136,6 +141,7 @@ def _ask_all(call: Call, recovery: Recovery) -> Answers:
 
 
 def _ask(call: Call, home: Home, members: Sequence[Any]) -> Answers:
+    call.console.flush()  # or earlier lines would follow the progress on its line
     call.console.progress("asking the other members")
     application = application_of(home.owner, home.directory, home.shown, call.application)
     with explained("ask", "the other members"):
@@ -158,7 +164,7 @@ def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None =
         directory=shown,
         kept_as=kept_as,
         losses=_possible_losses(recovery),
-        next_steps=left,
+        next_steps=list(map(str, left)),
     )
 
 
@@ -167,33 +173,38 @@ def _state(members: Sequence[Any]) -> Row:
 
 
 def _possible_losses(recovery: Recovery) -> list[str]:
-    return [line for line in recovery.losses if not line.startswith(NOTHING_LOST)]
+    return [on_one_line(line) for line in recovery.losses if not line.startswith(NOTHING_LOST)]
 
 
-def _show_plan(call: Call, recovery: Recovery, dry_run: bool, force: bool) -> None:
-    """Show the plan. Raises Refused if it has dangers, unless it is forced."""
+def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
     console = call.console
     caveats = _possible_losses(recovery) + recovery.doubts
-    for line in recovery.lines() + recovery.doubts:
+    major = recovery.lines(with_minor=dry_run) + recovery.doubts
+    for text in recovery.lines() + recovery.doubts:
+        line = on_one_line(text)
         if console.on_terminal and console.shows_progress and not call.has_format:  # a person reads both streams
-            console.tell("notice", line, shown=False)  # for the log
-            console.paragraph(with_commands_apart(line))
-        elif dry_run:
-            call.tell(line)
-        elif line in caveats or line.endswith(tuple(recovery.obstacles)):
-            console.caveat(line)
+            if text in major:
+                console.tell("notice", line, shown=False)  # for the log
+                console.paragraph(text)
+            else:
+                console.detail(line)
+        elif dry_run and not call.has_format:
+            console.paragraph(text if console.on_terminal else line)
         else:
-            console.notice(line)
-    dangers = recovery.dangers
-    if dry_run and not force:
-        later = recovery.dangers_of_a_real_run
-        dangers = [danger for danger in dangers if danger not in later]
-        if later:
-            console.caveat(f"a real run would be refused: {joined(*later)}")
+            is_caveat = not dry_run and (line in caveats or line.endswith(tuple(recovery.obstacles)))
+            tell = console.caveat if is_caveat else console.notice
+            tell(text if call.environment.stderr_is_terminal else line)
+
+
+def _check_dangers(console: Console, recovery: Recovery, dry_run: bool, force: bool) -> list[str]:
+    """Raise Refused if the plan has dangers, unless it is forced. Returns those that stop only a real run."""
+    later = recovery.dangers_of_a_real_run if dry_run and not force else []
+    dangers = [danger for danger in recovery.dangers if danger not in later]
     if dangers and not force:
-        raise Refused(f"not done: {joined(*dangers)}", advice=_remedy(recovery))
+        raise Refused(f"not done: {joined(*later, *dangers)}", advice=_remedy(recovery))
     for danger in dangers:
         console.caveat(f"forced, although {danger}")
+    return later
 
 
 def _parse_move(text: str) -> tuple[str, str]:
@@ -247,7 +258,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     """Ask for confirmation, write the new directory, and say what is left to do."""
     console, shown = call.console, recovery.target.shown
     with unchanged(() if force and running(recovery.homes) else recovery.homes):
-        console.confirm(f"Write the recovered data to {shown}")
+        console.confirm(f"Recover {shown}")
     # The question may have waited for a long time, so look again.
     if not call.values["yes"]:
         recovery.answers = _ask_all(call, recovery)
@@ -259,7 +270,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     if not recovery.is_drill:
         remembered_clusters().end([ServerInfo(one.id, one.address, one.role) for one in recovery.kept])
     call.show(_result(call, recovery, dry_run=False, kept_as=_as_named(shown, before)))
-    console.notice(f"the old directory is kept as {_as_named(shown, before)}")
+    console.conclude(f"old directory: {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
     _explain_steps(console, recovery)
@@ -287,7 +298,7 @@ def _explain_steps(console: Console, recovery: Recovery) -> None:
         console.notice(f"unless a step names another machine, run its command on that of {first}")
     elif machine and not places_files and os.stat(recovery.target.path).st_uid == 0:
         chown = shell_command("chown", "-R", "USER:", "--", shown)
-        console.notice(f"the files belong to root; if the node runs as another user, first run here: {chown}")
+        console.notice(f"the files belong to root; if the node runs as another user, first run here:\n  {chown}")
 
 
 def _undo(call: Call, directory: str, dry_run: bool) -> None:
@@ -301,14 +312,16 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
         raise _nothing_to_undo(directory)
     now = _read_home(console, DataPlace(directory, directory))
-    call.tell(f"now: {now.shown}, {now.position}")
+    call.tell(f"now: {now.shown}, {now.position}", wraps=True)
     other = recovered or copies[0]
     shown = _as_named(directory, other)
     old = now if recovered else _read_home(console, DataPlace(other, shown))
     if recovered:
-        call.tell("an earlier undo was interrupted after it had put the old directory back; this one finishes it")
+        call.tell(
+            "an earlier undo was interrupted after it had put the old directory back; this one finishes it", wraps=True
+        )
     else:
-        call.tell(f"after the undo: {shown}, {old.position}")
+        call.tell(f"after the undo: {shown}, {old.position}", wraps=True)
     if reasons := running([now]):
         raise Refused(f"not done: a node is running: {reasons[0]}", advice="Stop it first.")
     # This is no reason to refuse: that cluster may be the old one, to which the undo brings the node back.
@@ -350,7 +363,7 @@ def _check_no_mount_point(directory: str) -> None:
         back = copy_data(older[0], directory, folder_for_replaced(older[0]))
         raise Refused(
             f"{directory} is a mount point, so it cannot be replaced",
-            advice=f"Stop the node, and copy the old files back. They lack all changes since the recovery: {back}",
+            advice=f"Stop the node, and copy the old files back. They lack all changes since the recovery:\n  {back}",
         )
 
 
@@ -419,7 +432,7 @@ def _remedy(recovery: Recovery) -> str:
         return instead
     if any(finding.proper_name for finding in recovery.source.directory.damage):
         inspect = shell_command("dqshell", "inspect", recovery.source.shown)
-        return f"--force goes on without these files. To see how to put them back, run: {inspect}"
+        return f"--force goes on without these files. To see how to put them back, run:\n  {inspect}"
     return "--force does it anyway."
 
 
@@ -441,6 +454,6 @@ def _check_application(homes: Sequence[Home], cluster: str | None, force: bool) 
     application = application_of(newest.owner, newest.directory, newest.shown, cluster)
     problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
     if not newest.archived and (command := application.recover_command(newest.path)):  # that cannot read an archive
-        raise Refused(problem, advice=f"Use its own command, on the machine with the newest data: {command}")
+        raise Refused(problem, advice=f"Use its own command, on the machine with the newest data:\n  {command}")
     if not force and (advice := application.recovery_objection()):
         raise Refused(problem, advice=advice)

@@ -17,7 +17,7 @@ from ...history.log_writer import Amendment
 from ...history.opened import FileNode, open_file, open_moment
 from ...history.selection import during, entry_of, estimate_notice
 from ...output.console import Console
-from ...output.steps import show_steps
+from ...output.steps import step_lines
 from ...recovery.data_owner import application_of, is_of_this_machine, why_running
 from ...recovery.data_places import find_data
 from ...recovery.other_members import ask_members
@@ -25,6 +25,7 @@ from ...recovery.packed import PackedFolder
 from ...recovery.recovery import Home
 from ...recovery.unknown_schema import cannot_read
 from ...system.atomic_file import explained
+from ...system.next_step import NextStep
 from ...system.shell_command import shell_command
 from ...wording import listed
 from ..framework.dot_command import DotCommandSpec, Shell
@@ -170,7 +171,8 @@ class Offline:
         console.caveat(f"changes that only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
         backup, voters = amendment.write(log.place, partial(_ask_the_others, console, cluster, unsafe))
-        show_steps(console, f"written: {directory}", _restart_steps(directory, voters))
+        for line in step_lines(f"written: {directory}", _restart_steps(directory, voters), console):
+            console.line(line)
         console.notice(f"the directory as it was before: {backup}")
 
 
@@ -194,12 +196,12 @@ def _ask_the_others(console: Console, cluster: str | None, unsafe: bool, home: H
         console.caveat(f"not known to be stopped: {listed(unknown)}. Make sure of that before you start this node")
 
 
-def _restart_steps(directory: str, voters: int) -> list[str]:
+def _restart_steps(directory: str, voters: int) -> list[NextStep]:
     """How to start the nodes. A majority of the others, if it starts earlier, elects a leader without the change."""
     if voters < 2:
-        return [f"Start the node of {directory}."]
+        return [NextStep(f"Start the node of {directory}")]
     others = "one other voter" if voters < 4 else f"{voters // 2} other voters"
-    steps = [f"Start the node of {directory} and {others} first. Wait until one of them leads."]
+    steps = [NextStep(f"Start the node of {directory} and {others} first. Wait until one of them leads")]
     if voters > 2:
-        steps.append("Start the other nodes.")
+        steps.append(NextStep("Start the other nodes"))
     return steps

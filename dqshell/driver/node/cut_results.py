@@ -221,7 +221,7 @@ class _Rest:
                     _tell(self._listener.danger, f"the query sends no rows now, so a transfer would block {node}")
                 if not (way_out or has_advised_restart) and self._spent >= _RESTART_ADVICE_AFTER_SECONDS:
                     has_advised_restart = True
-                    advice = "If you cannot wait, restart that node with kill -9"
+                    advice = "If you cannot wait, restart that node with `kill -9`"
                     _tell(self._listener.danger, f"the query on {node} is still running. {advice}")
                 size = readable_size(self._connection.discarded)
                 _tell(self._listener.discarding, f"discarding a result of {node}: {size}, {self._spent:.0f} s")
@@ -323,7 +323,7 @@ class _Rest:
             restart = how_to_restart(node, self._cleanup.members)
         if self._is_small and self._failure is None:  # it was given only a moment, and will probably end by itself
             return restart
-        return f"{restart}. If it does not stop, use kill -9; no committed data is lost"
+        return f"{restart}. If it does not stop, use `kill -9`; no committed data is lost"
 
 
 _unfinished: set[_Rest] = set()

@@ -117,7 +117,7 @@ class Absent:
             condition = "If a node does not answer on its own machine either, and you cannot wait"
         return (
             f"{state} A busy node answers again when its query ends; do not repeat that query. {condition}, "
-            f"restart {plural(count, 'the node', 'these nodes')}, with kill -9 if necessary."
+            f"restart {plural(count, 'the node', 'these nodes')}, with `kill -9` if necessary."
         )
 
     @property

@@ -51,5 +51,6 @@ class Finding:
         """The step as sentences of its own. One that begins with a node's address stays as it is."""
         first_word = self.step.partition(" ")[0]
         if first_word.isalpha() and first_word.islower():
-            return f"{self.step[0].upper()}{self.step[1:]}."
+            ends_with_command = self.step.splitlines()[-1].startswith(" ")
+            return f"{self.step[0].upper()}{self.step[1:]}{'' if ends_with_command else '.'}"
         return self.step

@@ -241,4 +241,6 @@ class Census:
 def go_to(stranger: str) -> str:
     """The advice for a user who may mean the cluster of this node."""
     option = shell_command("-s", stranger)
-    return f"If you mean that cluster, connect to it anew: with {option}, or at the prompt with `.connect {stranger}`."
+    return (
+        f"If you mean that cluster, connect to it anew: with `{option}`, or at the prompt with `.connect {stranger}`."
+    )

@@ -34,7 +34,7 @@ def check_servers(
             raise Refused(
                 f"{leader} and {answer.address} belong to two clusters, and both are named",
                 advice="Name servers of one cluster only: "
-                f"{shell_command('-s', leader)} or {shell_command('-s', answer.address)}.",
+                f"`{shell_command('-s', leader)}` or `{shell_command('-s', answer.address)}`.",
             )
 
 

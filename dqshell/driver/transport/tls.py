@@ -26,7 +26,7 @@ from .via import Via
 
 _log = Logger(__name__)
 
-_NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use --transport tcp."
+_NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use `--transport tcp`."
 _NO_CERT = "It may require a certificate: name yours with --cert and --key."
 _NO_UPGRADE = (
     "LXD, Incus and MicroCloud have an HTTPS server in front of dqlite: use --transport lxd, incus or microcluster."
@@ -410,7 +410,7 @@ def _alert(error: OSError) -> str:
 
 def _join_hint(*lines: str) -> str:
     """Join the lines of a longer hint."""
-    return "\n  ".join(lines)
+    return "\n".join(lines)
 
 
 def _openssl_text(error: OSError) -> str:

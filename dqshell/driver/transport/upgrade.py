@@ -29,11 +29,11 @@ _WRONG_HOST = "Invalid request address"  # in the body of a refusal
 _MAX_HEADER_BYTES = 1 << 14
 _MAX_BODY_BYTES = 1 << 12
 
-_NO_HTTP = "If there is no HTTPS server in front of dqlite, use --transport tls."
+_NO_HTTP = "If there is no HTTPS server in front of dqlite, use `--transport tls`."
 _IP_ADDRESS = re.compile(r"([\d.]+|\[.+\]):\d+")
 _BY_OWN_ADDRESS = (
-    "It answers only to its own address, which is in its daemon.yaml. If that is not {host}, use: "
-    "--via OWN_ADDRESS={host}\n  If it is, it wants a member's server.crt and server.key, as --cert and --key."
+    "It answers only to its own address, which is in its daemon.yaml. If that is not {host}, use:\n"
+    "  --via OWN_ADDRESS={host}\nIf it is, it wants a member's server.crt and server.key, as --cert and --key."
 )
 
 _ADVICE = {
@@ -195,7 +195,7 @@ def _body_length(head: bytes, status: int) -> int:
 
 
 def _why_ended(stream: Stream) -> str:
-    return f"{stream.if_ended}\n  {_NO_HTTP}"
+    return f"{stream.if_ended}\n{_NO_HTTP}"
 
 
 def _read_body(stream: Stream, length: int, deadline: float) -> bytes:

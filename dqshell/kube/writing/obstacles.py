@@ -44,7 +44,7 @@ def _missing_parents(draft: Draft, step: Step) -> Iterator[str]:
         advice = "Undelete that first"
         name = draft.owner_name(key.namespace, owners[0])
         if draft.present(name) is None and (owner_key := split(name)):
-            advice += f": {shell_command('dqshell', 'kube', 'undelete', *owner_key.words)}"
+            advice += f":\n  {shell_command('dqshell', 'kube', 'undelete', *owner_key.words)}"
         yield f"Kubernetes will delete {key} again, because its owner {owner} is gone. {advice}"
     lacks_definition = "/" in key.path and not draft.catalog.at(key.path).kind
     if lacks_definition and DEFINITIONS.key("", key.resource.full_name) not in draft.steps:

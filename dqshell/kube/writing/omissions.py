@@ -45,10 +45,10 @@ def omissions(draft: Draft, source: Kine, names: Iterable[str]) -> Iterator[str]
             yield f"{what}. It has no volume any more"
         else:
             undelete = shell_command("dqshell", "kube", "undelete", *state.key.words)
-            yield f"{what}. To bring it back afterwards: {undelete}"
+            yield f"{what}. To bring it back afterwards:\n  {undelete}"
     if len(omitted) > _MAX_NAMED_OBJECTS:
         history = shell_command("dqshell", "kube", "history", "-A")
-        yield f"{len(omitted):,} objects in all are left out for that reason. To find the others: {history}"
+        yield f"{len(omitted):,} objects in all are left out for that reason. To find the others:\n  {history}"
 
 
 def _can_stay(draft: Draft, state: ObjectState) -> bool:

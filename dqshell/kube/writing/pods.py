@@ -60,4 +60,4 @@ def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
             f"Delete the {plural(len(names), 'pod')} {listed(names)} only after the data of the "
             f"{plural(len(held), 'claim')} {listed(held)} are safe. Now, that would erase them"
         )
-    return f"Afterwards, run: {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"
+    return f"Afterwards, run:\n  {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"

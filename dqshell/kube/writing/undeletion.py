@@ -94,13 +94,13 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
         delete = shell_command("dqshell", "kube", "delete", *key.words)
         raise Refused(
             f"{key} is still being deleted, and the deletion of a pod cannot be cancelled",
-            advice=f"Run this again when it is gone. If it is stuck: {delete}",
+            advice=f"Run this again when it is gone. If it is stuck:\n  {delete}",
         )
     # A namespace or a definition may have been created again. Then what was in the earlier one is still wanted.
     if not present.is_terminating and key.path not in CONTAINERS:
         words = ["-n", key.namespace] if key.namespace else []
         restore = shell_command("dqshell", "kube", "restore", "FILE", *words, "--dry-run")
-        raise Refused(f"{key} exists", advice=f"To get an earlier state of it from a backup: {restore}")
+        raise Refused(f"{key} exists", advice=f"To get an earlier state of it from a backup:\n  {restore}")
 
 
 def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
@@ -113,7 +113,7 @@ def _check_readable(container: ObjectState) -> None:
         restore = shell_command("dqshell", "kube", "restore", "FILE", "-n", container.key.name)
         raise Refused(
             f"{container.key} is encrypted or damaged, so it is not known when its deletion began",
-            advice=f"Take it from a backup, or from a directory with --at: {restore}",
+            advice=f"Take it from a backup, or from a directory with --at:\n  {restore}",
         )
 
 
@@ -124,7 +124,7 @@ def _check_namespace(draft: Draft, source: Kine, namespace: str) -> None:
         return
     if draft.kine.latest(name) or source.latest(name):
         undelete = shell_command("dqshell", "kube", "undelete", "namespace", namespace)
-        raise Refused(f"its namespace {namespace} is deleted", advice=f"To bring back all of it: {undelete}")
+        raise Refused(f"its namespace {namespace} is deleted", advice=f"To bring back all of it:\n  {undelete}")
     draft.warnings.append(f"its namespace {namespace} does not exist: create it with kubectl")
 
 

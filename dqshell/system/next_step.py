@@ -1,0 +1,17 @@
+"""Define a step that is left to the user. output/steps.py shows such steps."""
+
+from typing import NamedTuple
+
+
+class NextStep(NamedTuple):
+    """One step. As a text, it is one line for a program."""
+
+    text: str  # what to do, without the last full stop or colon; "" if the command says it all
+    command: str = ""
+    after: str = ""  # whole sentences
+
+    def __str__(self) -> str:
+        line = ": ".join(filter(None, (self.text, self.command)))
+        if self.after:
+            return f"{line}. {self.after}"
+        return line if self.command else f"{line}."
