@@ -1,33 +1,52 @@
-"""Fit a small table into the width of a terminal."""
+"""Lay out a list of our own as aligned lines that fit a terminal."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
-Row = tuple[str | int | float, ...]
+from .wrapping import wrapped
+
+Rows = Sequence[Sequence[str]]
+
+_MIN_WRAPPED_COLUMNS = 20
 
 
-def fitted(names: Sequence[str], rows: Sequence[Row], width: int) -> tuple[list[str], list[Row], list[str]]:
-    """The columns and rows of a table of at most this width, and lines to show below it.
+def table_width(rows: Rows) -> int:
+    """The width of a table, including its frame."""
+    return 1 + sum(width + 3 for width in _widths(rows))
 
-    Empty columns are left out first. Then the widest columns move below the table, with each value after the address or
-    first cell of its row.
+
+def aligned(rows: Rows, width: int) -> Iterator[str]:
+    """Columns without a frame, of which the last one wraps."""
+    widths = _widths(rows)
+    for *cells, text in rows:
+        start = "".join(cell.ljust(room + 2) for cell, room in zip(cells, widths, strict=False))
+        yield from wrapped(text, width, start, " " * len(start)) or [start.rstrip()]
+
+
+def fitted(rows: Rows, width: int) -> Iterator[str]:
+    """Lines in place of a table that is too wide. The first row has the names of the columns.
+
+    Empty columns are left out. If that is not enough, the widest comes last, and wraps. If the others leave it no room,
+    each value gets a line with its name.
     """
-    names = list(names)
-    columns = [list(column) for column in zip(*rows, strict=True)]
-    below: list[str] = []
-    while len(names) > 1 and columns:
-        widths = [
-            max(len(name), *(len(str(cell)) for cell in column)) for name, column in zip(names, columns, strict=True)
-        ]
-        if sum(widths) + 3 * len(widths) + 1 <= width:  # with the lines of the table
-            break
-        dropped = next((index for index, column in enumerate(columns) if not any(column)), None)
-        if dropped is None:
-            dropped = widths.index(max(widths[1:]), 1)  # the first column always stays
-            labels = columns[0]
-            if "address" in names[:dropped]:
-                labels = columns[names.index("address")]
-            below += [f"{label!s}: {cell!s}" for label, cell in zip(labels, columns[dropped], strict=True) if cell]
-        del names[dropped], columns[dropped]
-    return names, list(zip(*columns, strict=True)), below
+    columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
+    widths = [max(map(len, column)) for column in columns]
+    excess = sum(room + 2 for room in widths) - 1 - width
+    if excess > 0:
+        columns.append(columns.pop(widths.index(max(widths))))
+        longest_word = max(map(len, " ".join(columns[-1]).split()))
+        if max(widths) - excess < max(longest_word, _MIN_WRAPPED_COLUMNS):
+            return _records(rows, width)
+    return aligned(list(zip(*columns, strict=True)), width)
+
+
+def _records(rows: Rows, width: int) -> Iterator[str]:
+    for number, row in enumerate(rows[1:]):
+        if number:
+            yield ""
+        yield from aligned([(name, cell) for name, cell in zip(rows[0], row, strict=True) if cell], width)
+
+
+def _widths(rows: Rows) -> list[int]:
+    return [max(map(len, column)) for column in zip(*rows, strict=True)]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
@@ -136,6 +136,11 @@ class Call:
         else:
             self.console.line(line)
 
+    def suggest(self, purpose: str, command: str) -> None:
+        """Name a command in a notice. A script finds it on the same line."""
+        gap = "\n  " if self.environment.stderr_is_terminal else " "
+        self.console.notice(f"{purpose}:{gap}{command}")
+
     def end_with(self, error: Error | Cancelled) -> None:
         """Clear the line of progress, and give the answer of a dry run. Another console reports the error."""
         if not self.has_console:
@@ -185,16 +190,17 @@ class Call:
                 raise file.unreadable.amended(context="no servers given")
         if not known and denied:
             reasons = "; ".join(f"{profile.description} may be on this machine: {error}" for profile, error in denied)
-            raise ConfigurationError(f"no servers given; {reasons}", advice="Try sudo, or use -s host:port.")
+            raise ConfigurationError(f"no servers given; {reasons}", advice="Try sudo, or use `-s host:port`.")
         if not known:
             return None
         if len(known) > 1 or not self.environment.interactive:
+            options = " or ".join(f"`{shell_command('-C', name)}`" for name in known)
             raise ConfigurationError(
                 f"no servers given; there is {' and '.join(known.values())}",
-                advice=f"Use {' or '.join(shell_command('-C', name) for name in known)}, or -s host:port.",
+                advice=f"Use {options}, or `-s host:port`.",
             )
         [(name, what)] = known.items()
-        question = f"No cluster was named; there is {what}, which is {shell_command('-C', name)}"
+        question = f"No cluster was named; there is {what}, which is `{shell_command('-C', name)}`"
         early_console(self.environment, self.values).confirm(question)
         return name
 
@@ -350,6 +356,16 @@ class Call:
         doubted = [] if is_asked_for or self.chosen.origin("database").startswith("profile ") else usual
         must_not_create = self.chosen["create"] is False or self.values.get("dry_run")
         return Databases(settings.databases(), usual, usual if is_meant and not must_not_create else [], doubted)
+
+    def which_databases(self, wrong: str = "") -> str:
+        """Advice for a user who has named no database, or a `wrong` one."""
+        from ...driver.routing.database_names import names_at, which_databases  # only a mistake needs them
+
+        names = []
+        if "chosen" in vars(self):  # a hint is not worth the question which cluster is meant
+            with suppress(Error):
+                names = names_at((self.target if self.at_prompt else self.reach(quietly=True)).addresses)
+        return which_databases(names, wrong)
 
     def session(self, database: str | None, asks: bool = True, is_asked_for: bool = True) -> Session:
         """The target's session for the user's statements, whose results the console shows.

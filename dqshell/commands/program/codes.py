@@ -9,6 +9,7 @@ import click
 
 from ...errors import InterfaceError, known_codes, meanings_of
 from ...errors.server_codes import name_of
+from ...output.wrapping import on_one_line, wrapped
 from ..framework import parsing
 from ..framework.call import Call
 from ..framework.help import ALL_EXIT_CODES
@@ -31,23 +32,34 @@ def errors(call: Call, code: str | None = None) -> Result:
       dqshell errors 10506
     """
     if code is None:
-        return Result.table(_COLUMNS, _rows(ALL_EXIT_CODES, known_codes()), list(_overview()))
+        return Result.table(_COLUMNS, _rows(ALL_EXIT_CODES, known_codes()), _lines(call, _overview()))
     if not code.isdecimal():
         raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
-    paragraphs = list(_explanations(int(code)))
-    if not paragraphs:
+    lines = _lines(call, _explanations(int(code)))
+    if not lines:
         raise InterfaceError(f"{code} is neither an exit code nor a code that servers send")
-    return Result.table(_COLUMNS, _rows([int(code)], [int(code)]), ["\n\n".join(paragraphs)])
+    return Result.table(_COLUMNS, _rows([int(code)], [int(code)]), lines[:-1])
 
 
-def _overview() -> Iterator[str]:
-    yield "Exit codes of dqshell:"
+def _lines(call: Call, parts: Iterable[tuple[str, str]]) -> list[str]:
+    """Each text after its margin. A terminal gets it wrapped, except for a command on a line of its own."""
+    lines = []
+    for margin, text in parts:
+        for line in (text if call.console.on_terminal else on_one_line(text)).split("\n"):
+            if call.console.on_terminal and line[:1].strip():
+                lines += wrapped(line, call.environment.width, margin, " " * len(margin))
+            else:
+                lines.append(margin + line)
+    return lines
+
+
+def _overview() -> Iterator[tuple[str, str]]:
+    yield "", "Exit codes of dqshell:"
     for exit_code, meaning in ALL_EXIT_CODES.items():
-        yield f"  {exit_code:>5}  {meaning}"
-    yield ""
-    yield "Codes of server failures (`dqshell errors CODE` explains one):"
+        yield f"  {exit_code:>5}  ", meaning
+    yield "", "\nCodes of server failures (`dqshell errors CODE` explains one):"
     for number in known_codes():
-        yield f"  {number:>5}  {name_of(number)}: {_summary(next(iter(meanings_of(number))))}"
+        yield f"  {number:>5}  ", f"{name_of(number)}: {_summary(next(iter(meanings_of(number))))}"
 
 
 def _summary(kind: type) -> str:
@@ -61,23 +73,23 @@ def _rows(exit_codes: Iterable[int], server_codes: Iterable[int]) -> Iterator[tu
             yield code, "dqshell", None, None, ALL_EXIT_CODES[code], None, code, None
     for code in filter(name_of, server_codes):
         for kind, condition in meanings_of(code).items():
-            effects = kind.outcome.value, int(kind.exit_code), kind.advice or None
+            effects = kind.outcome.value, int(kind.exit_code), on_one_line(kind.advice) or None
             yield code, "server", name_of(code), condition or None, _summary(kind), *effects
 
 
-def _explanations(code: int) -> Iterator[str]:
-    """A paragraph for each meaning of a number: as an exit code, and as the code of a server's failure."""
+def _explanations(code: int) -> Iterator[tuple[str, str]]:
+    """A paragraph and an empty line for each meaning of a number: as an exit code, and as the code of a server."""
     if code in ALL_EXIT_CODES:
-        yield f"exit code {code}: {ALL_EXIT_CODES[code]}"
+        yield "", f"exit code {code}: {ALL_EXIT_CODES[code]}\n"
     if not name_of(code):
         return
     for kind, condition in meanings_of(code).items():
         title = f"code {code} from a server ({name_of(code)})"
         if condition:
             title += f", {condition}"
-        lines = [f"{title}:"]
-        lines += [f"  {line}" for line in (getdoc(kind) or "").splitlines() if line]
-        lines.append(f"  statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}")
+        yield "", f"{title}:"
+        yield "  ", (getdoc(kind) or "").replace("\n\n", "\n")
+        yield "  ", f"statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}"
         if kind.advice:
-            lines.append(f"  what to do: {kind.advice}")
-        yield "\n".join(lines)
+            yield "  ", f"what to do: {kind.advice}"
+        yield "", ""

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import os
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+
 import click
 
 from ... import applications
 from ...config import settings
-from ...config.profiles import Absent, Denied
+from ...config.profiles import Absent, Denied, Profile
 from ...config.schema import CLUSTER, SHELL, Key, Setting
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
 from ...errors import ConfigurationError, ExitCode
+from ...output.fitting import aligned
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
-from ..framework.result import Result
+from ..framework.result import Result, Row
 from .config_mistakes import mistakes, mistakes_of_machine, settings_left_out
 
 
@@ -58,7 +63,35 @@ def config(call: Call) -> Result:
     for name, text in prompt.queries.items():
         origin = next(file.where("queries", name) for file in files if name in file.queries)
         rows.append(("queries", name, text, origin))
-    return Result.table(("section", "key", "value", "origin"), rows)
+    result = Result.table(("section", "key", "value", "origin"), rows)
+    if console.fits_tables:
+        folder = os.path.join(os.path.dirname(files[0].path), "") if len(files) == 1 else ""  # the notice has named it
+        return result._replace(text=list(_setting_lines(result.rows, folder, call.environment.width)))
+    return result
+
+
+def _setting_lines(rows: Sequence[Row], folder: str, width: int) -> Iterator[str]:
+    """Each value beside its key, with its origin unless it is the default. Keys without a value share a line."""
+    for section, members in groupby(rows, lambda row: row["section"]):
+        lines, unset = [], []
+        for row in members:
+            if row["value"] is None:
+                unset.append(row["key"])
+            else:
+                origin = "" if row["origin"] in (None, "default") else f" ({row['origin'].removeprefix(folder)})"
+                lines.append((row["key"], _in_words(row["key"], row["value"]) + origin))
+        if unset:
+            lines.append(("not set:", ", ".join(unset)))
+        yield f"[{section}]"
+        yield from aligned(lines, width)
+
+
+def _in_words(key: str, value: Setting) -> str:
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if key in ("servers", "via") and not str(value).startswith("file://"):
+        return str(value).replace(",", ", ")  # so that a line can end there
+    return str(value)
 
 
 def _printable(value: Setting | None, key: Key) -> Setting | None:
@@ -99,20 +132,20 @@ def check(call: Call) -> Result:
     for notice in settings_left_out(variables):
         call.console.notice(notice)
     messages = [row["mistake"] for row in rows]
-    return Result(rows, [], messages, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
+    return Result(rows, [], messages, wraps=True, exit_code=ExitCode.FAILED if messages else ExitCode.OK)
 
 
 @click.command(cls=Command)
 @output_options
 @message_options
-def profiles(call: Call) -> Result:
-    """Show which applications, such as MicroK8s or LXD, have a cluster on this machine, and why others were not found.
-    Choose one with -C NAME. To give another cluster a name, see `dqshell config --help`.
+def profiles(call: Call) -> None:
+    """Show which applications, such as MicroK8s or LXD, have a cluster on this machine. Choose one with `-C NAME`.
+    `-f line` also says why the others were not found. To give another cluster a name, see `dqshell config --help`.
 
     Examples:
       sudo dqshell profiles
     """
-    rows = []
+    rows, lines, absent = [], [], []
     for profile in applications.PROFILES:
         state, reason = "found", None
         values = dict(profile.static)
@@ -123,8 +156,25 @@ def profiles(call: Call) -> Result:
         except Denied as error:
             state, reason = "permission denied", f"{error} (try sudo)"
         rows.append((profile.name, state, *map(values.get, ("servers", "transport", "database")), reason))
+        if reason is None:
+            servers = _in_words("servers", values["servers"])
+            lines.append((profile.name, f"database {values['database']}, by {values['transport']} at {servers}"))
+        elif state == "not found" and not _has_data(call, profile):
+            absent.append(profile.name)
+        else:
+            lines.append((profile.name, reason))
+    if absent:
+        lines.append(("not found:", ", ".join(absent)))
+    text = list(aligned(lines, call.environment.width)) if call.console.fits_tables else None
+    call.show(Result.table(("name", "state", "servers", "transport", "database", "reason"), rows, text))
     _tell_of_named_clusters(call)
-    return Result.table(("name", "state", "servers", "transport", "database", "reason"), rows)
+
+
+def _has_data(call: Call, profile: Profile) -> bool:
+    try:
+        return bool(profile.data_directories(call.environment.variables))
+    except (Absent, Denied):
+        return False
 
 
 def _tell_of_named_clusters(call: Call) -> None:
@@ -136,6 +186,4 @@ def _tell_of_named_clusters(call: Call) -> None:
     if configuration is not None and configuration.clusters:
         call.console.notice(f"-C also takes the names in the configuration file: {', '.join(configuration.clusters)}")
     elif call.console.is_for_a_person:
-        call.console.notice(
-            f"to give your own cluster a name for -C, see: {shell_command('dqshell', 'config', '--help')}"
-        )
+        call.suggest("to give your own cluster a name for -C, see", shell_command("dqshell", "config", "--help"))

@@ -20,6 +20,7 @@ from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, ExitCode, Interrupted
 from ...monitoring.examination import Examination, gather
 from ...monitoring.scope import Scope
+from ...output.fitting import aligned
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox
 from ...sandbox.node import WITHOUT_VERSION, NodeError, library_version
@@ -28,6 +29,7 @@ from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command
+from ..framework.result import Result
 from .config_mistakes import mistakes
 
 OK, WARNING, BAD = "ok", "warning", "bad"
@@ -73,13 +75,14 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
     if cluster is not None or servers is not None:
         findings["cluster"] = _check_cluster(call)
     rows = [(name, finding.state, finding.found) for name, finding in findings.items()]
-    call.console.show(("check", "state", "found"), rows)
+    text = list(aligned(rows, call.environment.width)) if call.console.fits_tables else None
+    call.show(Result.table(("check", "state", "found"), rows, text))
     for name, finding in findings.items():
         if finding.advice:
             call.console.notice(f"{name}: {finding.advice}")
     if call.names_cluster and "cluster" not in findings:
         health = shell_command("dqshell", "health")
-        call.console.notice(f"the cluster was not checked, because neither -C nor -s names it. To check it: {health}")
+        call.suggest("the cluster was not checked, because neither -C nor -s names it. To check it", health)
     if any(finding.state == BAD for finding in findings.values()):
         return ExitCode.NOT_HEALTHY
     return ExitCode.OK
@@ -116,7 +119,7 @@ def _check_library(call: Call) -> Finding:
     try:
         version = library_version()
     except NodeError as error:
-        advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
+        advice = "Only the sandbox needs it. On Debian and Ubuntu:\n  apt-get install libdqlite0"
         return Finding(WARNING, str(error), advice)
     if version == WITHOUT_VERSION:
         return Finding(OK, f"a release {version}")
@@ -162,7 +165,7 @@ def _check_state_directory(call: Call) -> Finding:
     if denied := _first_denied(directories.state()) or _first_denied(directories.data()):
         return Finding(WARNING, str(path), _with_remedy(f"{denied} cannot be read or changed.", denied))
     if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        return Finding(WARNING, str(path), f"Others may write to it: {shell_command('chmod', '700', str(path))}")
+        return Finding(WARNING, str(path), f"Others may write to it:\n  {shell_command('chmod', '700', str(path))}")
     return Finding(OK, str(path))
 
 
@@ -196,7 +199,7 @@ def _check_configuration(call: Call) -> Finding:
             return Finding(state, error.message, error.advice)
         if messages:
             check = shell_command("dqshell", "config", "check")
-            return Finding(state, messages[0], f"'{check}' shows all mistakes in it.")
+            return Finding(state, messages[0], f"`{check}` shows all mistakes in it.")
     return Finding(OK, ", ".join(paths) or f"{own} (not there)")
 
 
@@ -205,7 +208,7 @@ def _check_profiles(call: Call) -> Finding:
     here, denied = applications.survey(call.environment.variables)
     names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
     if denied:
-        return Finding(WARNING, ", ".join(names), "Try sudo; 'dqshell profiles' names the files.")
+        return Finding(WARNING, ", ".join(names), "Try sudo; `dqshell profiles` names the files.")
     return Finding(OK, ", ".join(names) or "none")
 
 
@@ -217,11 +220,11 @@ def _check_cluster(call: Call) -> Finding:
         return Finding(BAD, error.message, error.advice)
     view = look_at_all(call.console, target, needs_members=False)
     examination = Examination(call, view, gather(call, view, Scope(reads_stopped_node=not view.leader_is_confirmed)))
-    health = examination.health
+    health, line = examination.health, examination.line(call.console.is_for_a_person)
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if health.state == GREEN:
-        return Finding(OK, examination.one_line, more if health.warnings or examination.failed_checks else "")
+        return Finding(OK, line, "" if line == str(health) else more)
     if any(node.is_online for node in view.nodes):
-        return Finding(WARNING, str(health), health.hint or more)
+        return Finding(WARNING, line, health.hint or more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
-    return Finding(BAD, str(health), health.hint or advice)
+    return Finding(BAD, line, health.hint or advice)

@@ -14,6 +14,7 @@ from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
 from ...system import directories
 from ...system.shell_command import GIVEN, exact_command, shell_command
+from ...wording import counted
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import DotCommandSpec as DotCommand
@@ -72,7 +73,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     values = {**read(options_of(sql_options), []).params, **call.values}
     sql_call = Call(call.environment, values, prompt=call.prompt)
     call.console = console = sql.console(sql_call, [])
-    console.notice(f"starting {nodes + spares} dqlite nodes on this machine ...")
+    console.notice(f"starting {counted(nodes + spares, 'dqlite node')} on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY_MS, spares=spares, tls=tls) as cluster:
         GIVEN.values["servers"] = ",".join(cluster.addresses)
         if tls:
@@ -81,11 +82,12 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             DATABASE, console, create=True, same_cluster_only=False
         )
         interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
+        are, they_end = ("is", "it ends") if nodes + spares == 1 else ("are", "they end")
         console.notice(
-            f"{', '.join(cluster.addresses)} are running, with an empty database '{DATABASE}'; "
-            "they end with this shell. Try .nodes, or .kill 1"
+            f"{', '.join(cluster.addresses)} {are} running, with an empty database '{DATABASE}'; "
+            f"{they_end} with this shell. Try .nodes, or `.kill 1`"
         )
-        console.notice(f"to connect from another terminal: {_words_that_connect(cluster)}")
+        call.suggest("to connect from another terminal", _words_that_connect(cluster))
         return sql.feed(interpreter, sql_call, [])
 
 
@@ -121,7 +123,7 @@ def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, late
     home = _home(call, dir)
     cluster = Sandbox.create(home, nodes, port=port, latency_ms=latency, spares=spares, tls=tls)
     if tls:
-        call.console.notice(f"to connect: {_words_that_connect(cluster)}")
+        call.suggest("to connect", _words_that_connect(cluster))
     return _result(cluster, "start the sandbox", {}, cluster.states(), ",".join(cluster.addresses))
 
 
@@ -198,7 +200,7 @@ def _act_on_node(call: Call, name: str, number: str, directory: str | None, *mor
     if not number.isdecimal():
         status = ".status" if call.at_prompt else sandbox_command("status", _home(call, directory))
         raise InterfaceError(
-            f"{number!r} is not the number of a node, nor its address", advice=f"To list them: {status}"
+            f"{number!r} is not the number of a node, nor its address", advice=f"To list them:\n  {status}"
         )
     sandbox = _open_sandbox(call, directory)
     if name in ("start", "wipe") and directories.is_of_caller(sandbox.directory) and os.stat(sandbox.directory).st_uid:

@@ -80,14 +80,14 @@ class Remembered:
 
     def others(self, servers: Sequence[str]) -> list[ServerInfo]:
         """The members of the cluster to which one of these servers belonged last; empty if there are no others."""
-        members = self._last_members(servers)
+        members = self.last_members(servers)
         if all(member.address in servers for member in members):
             return []
         return members
 
     def note(self, servers: Sequence[str], members: Sequence[ServerInfo]) -> None:
         """Remember the members of the cluster that one of these servers belongs to."""
-        if members and _as_words(members) != _as_words(self._last_members(servers)):
+        if members and _as_words(members) != _as_words(self.last_members(servers)):
             self._add(servers, members)
             if self._databases is not None:
                 self._databases.follow(members)
@@ -106,7 +106,7 @@ class Remembered:
         if line.count(" ") == 1:  # the path of a socket may contain blanks, and could not be read back
             self._file.add(line)
 
-    def _last_members(self, servers: Sequence[str]) -> list[ServerInfo]:
+    def last_members(self, servers: Sequence[str]) -> list[ServerInfo]:
         """Those of the newest line about these servers. But a cluster may still list a member that has been seen in
         another one since."""
         sightings = self._sightings(servers)

@@ -1,0 +1,30 @@
+"""Tell a user which databases there are, if a name is missing or wrong. No node is asked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ...config import settings
+from ...system.shell_command import GIVEN, shell_command
+from ...wording import listed
+from .cluster_cache import Databases, Remembered
+
+_MAX_NAMED_DATABASES = 10
+
+
+def names_at(servers: Sequence[str]) -> list[str]:
+    """The databases that earlier commands have found in the cluster of these servers."""
+    return Databases(settings.databases()).names(Remembered(settings.remembered()).last_members(servers))
+
+
+def which_databases(known: Iterable[str], wrong: str = "", most: int | None = _MAX_NAMED_DATABASES) -> str:
+    """Sentences with the known names other than the `wrong` one, or else with the command that lists all."""
+    from difflib import get_close_matches  # only a mistake needs it
+
+    if isinstance(directory := GIVEN.values.get("directory"), str):
+        return f"`{shell_command('dqshell', 'inspect', '--', directory)}` lists the databases."
+    names = [name for name in known if name != wrong]
+    if not names:
+        return f"Servers do not list their databases, but on a node, `{shell_command('dqshell', 'inspect')}` does."
+    guess = "".join(f"Did you mean {name!r}? " for name in get_close_matches(wrong, names, 1))
+    return f"{guess}Databases known here: {listed(names, most)}."
