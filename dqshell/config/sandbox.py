@@ -80,9 +80,9 @@ def default_directory() -> str:
     return os.path.dirname(directories.newest(os.path.join(directories.state(), "sandbox", STATE_FILE)))
 
 
-def sandbox_command(name: str, directory: str) -> str:
+def sandbox_command(name: str, directory: str, *arguments: str) -> str:
     """A command for the sandbox in this directory, to show to the user."""
-    words = ["dqshell", "sandbox", name]
+    words = ["dqshell", "sandbox", name, *arguments]
     if directory != os.path.realpath(default_directory()):
         words += ["--dir", directory]
     return shell_command(*words)
@@ -100,7 +100,7 @@ def read(directory: str | Path) -> SandboxRecord:
     except (FileNotFoundError, NotADirectoryError):
         raise SandboxError(
             f"there is no sandbox in {home}",
-            advice=f"To start one: {sandbox_command('up', home)}",
+            advice=f"To start one:\n  {sandbox_command('up', home)}",
         ) from None
     except PermissionError as error:
         advice = directories.how_to_mend(error) or "Try sudo."

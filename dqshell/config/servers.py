@@ -30,7 +30,9 @@ class GivenServers:
 
 def with_file_scheme(text: str, base: str = "") -> str:
     """The text as `read` takes it: a plain path, which begins at the directory `base`, gets its `file://`."""
-    if ":" in text:  # every address has one, so no file can take the place of a server
+    # No file may take the place of a server. But a folder may have a colon: dqlite-demo names its own HOST:PORT.
+    has_port = ":" in text.rpartition("/")[2] and not text.endswith(".yaml")
+    if has_port or "://" in text or any(part.strip().startswith("unix:") for part in text.split(",")):
         return text
     path = os.path.join(base, os.path.expanduser(text))
     # The suffix also tells a file in a directory that only root may enter.
@@ -45,8 +47,8 @@ def read(text: str) -> GivenServers:
     if not addresses:
         raise ConfigurationError(
             "no servers given",
-            advice="Use -s host:port[,host:port...] or -s file:///path/cluster.yaml, or set DQSHELL_SERVERS. "
-            "'dqshell sandbox' starts a cluster to play with.",
+            advice="Use `-s host:port[,host:port...]` or `-s file:///path/cluster.yaml`, or set DQSHELL_SERVERS. "
+            "`dqshell sandbox` starts a cluster to play with.",
         )
     if any(map(_has_other_separator, addresses)):
         meant = text.replace(";", " ").replace("|", " ").replace(",", " ").split()

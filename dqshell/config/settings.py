@@ -314,7 +314,7 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
         if isinstance(error, Denied):
             advice = "Try sudo."
         else:
-            advice = error.advice or f"'{exact_command('dqshell', 'profiles')}' shows what is on this machine."
+            advice = error.advice or f"`{exact_command('dqshell', 'profiles')}` shows what is on this machine."
         raise ConfigurationError(f"{profile.description} is not reached from here: {error}", advice=advice) from None
 
 
@@ -325,7 +325,7 @@ def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, st
         return ConfigurationError(
             f"there is no cluster {name!r} under sudo: it is only in {path}",
             advice=f"Move its section to {SYSTEM_FILE}, which applies to all users and to services. "
-            f"Or begin the command with: {exact_command('sudo', 'env', f'{CONFIG}={path}', 'dqshell')}",
+            f"Or begin the command with:\n  {exact_command('sudo', 'env', f'{CONFIG}={path}', 'dqshell')}",
         )
     if close := get_close_matches(name, known, 1):
         advice = f"Did you mean {close[0]}?"

@@ -30,7 +30,8 @@ class PortTaken(SandboxError):
     def __init__(self, port: int) -> None:
         super().__init__(
             f"port {port} of {HOST} is taken by another program",
-            advice=f"See which with `ss -ltnp 'sport = :{port}'`; dqshell sandbox up --port starts one elsewhere.",
+            advice=f"See which with `ss -ltnp 'sport = :{port}'`; "
+            "`dqshell sandbox up --port PORT` starts one elsewhere.",
         )
 
 

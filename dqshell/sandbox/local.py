@@ -28,6 +28,7 @@ from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
 from ..system import clock
 from ..system.directories import how_to_mend
+from ..system.shell_command import GIVEN
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
 from .starting import log_of, start_nodes, wait_for_port, wait_until
@@ -250,7 +251,9 @@ class Sandbox(SandboxRecord):
         pid = processes.find(self.directory).get(node.home)
         if pid is not None:
             if processes.is_paused(pid):
-                raise SandboxError(f"node {number} is paused", advice=f"`resume {number}` resumes it.")
+                raise SandboxError(
+                    f"node {number} is paused", advice=f"`{self._command('resume', number)}` resumes it."
+                )
             raise SandboxError(f"node {number} is running already")
         if address is not None:
             port = address.removeprefix(f"{HOST}:")
@@ -295,6 +298,10 @@ class Sandbox(SandboxRecord):
         except OSError as error:
             raise _no_sandbox_in(self.directory, error) from error
 
+    def _command(self, name: str, number: int) -> str:
+        """What the user must type to do this to a node."""
+        return f".{name} {number}" if GIVEN.at_prompt() else sandbox_command(name, self.directory, str(number))
+
     def _node(self, number: int) -> SandboxNode:
         if not 1 <= number <= len(self.nodes):
             raise SandboxError(f"there is no node {number}", advice=f"The nodes are 1 to {len(self.nodes)}.")
@@ -305,7 +312,7 @@ class Sandbox(SandboxRecord):
         node = self._node(number)
         pid = processes.find(self.directory).get(node.home)
         if pid is None:
-            raise SandboxError(f"node {number} is not running", advice=f"`start {number}` starts it.")
+            raise SandboxError(f"node {number} is not running", advice=f"`{self._command('start', number)}` starts it.")
         return node, pid
 
     def _end(self, number: int, *signals: signal.Signals) -> None:
@@ -314,7 +321,7 @@ class Sandbox(SandboxRecord):
         if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT_SECONDS, sleep=clock.sleep):
             raise SandboxError(
                 f"node {number} did not end within {STOP_LIMIT_SECONDS:g} s",
-                advice=f"`kill {number}` does not wait.",
+                advice=f"`{self._command('kill', number)}` does not wait.",
             )
 
 
@@ -334,7 +341,8 @@ def _state_of(node: SandboxNode, pid: int | None) -> str:
 def _already_exists(directory: str) -> SandboxError:
     return SandboxError(
         f"there is a sandbox in {directory} already",
-        advice=f"To see it: {sandbox_command('status', directory)}\nTo remove it: {sandbox_command('down', directory)}",
+        advice=f"To see it:\n  {sandbox_command('status', directory)}\n"
+        f"To remove it:\n  {sandbox_command('down', directory)}",
     )
 
 

@@ -87,7 +87,7 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
                 f"libdqlite cannot be loaded from {named}, which {variable} names",
                 advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
             )
-        return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
+        return SandboxError("libdqlite is not installed", advice="Install it:\n  apt-get install libdqlite0")
     if code == node_script.EXIT_OLD_LIBRARY:
         return SandboxError(
             f"libdqlite is too old: the sandbox needs {node_script.OLDEST_RELEASE} or later",

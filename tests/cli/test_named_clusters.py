@@ -70,7 +70,7 @@ def test_a_broken_file_is_said_with_its_line_but_servers_do_without_it(
 def test_without_a_cluster_the_error_names_those_that_there_are(config: str) -> None:
     done = within("nodes", DQSHELL_CONFIG=config)
     assert done.code == ExitCode.USAGE
-    assert done.stderr == Facts("error: no servers given", "'prod'", "'gone'", "hint: Use -C prod or -C gone")
+    assert done.stderr == Facts("error: no servers given", "'prod'", "'gone'", "hint: Use `-C prod` or `-C gone`")
 
 
 def test_a_cluster_yaml_that_disagrees_with_the_cluster_is_noticed(

@@ -144,7 +144,7 @@ def test_of_many_problems_the_first_is_told_and_what_shows_the_others() -> None:
     assert [text.partition(":")[0] for text in file.messages()] == ["c, line 2", "c, line 4", "c, line 5"]
     with pytest.raises(ConfigurationError, match="c, line 2: unknown key 'moed': did you mean mode") as caught:
         file.check()
-    assert "'dqshell config check' shows all mistakes" in caught.value.advice
+    assert "`dqshell config check` shows all mistakes" in caught.value.advice
 
 
 def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> None:

@@ -22,7 +22,7 @@ _BEGINNINGS = (
 _BEGINNING = "|".join(_BEGINNINGS).replace(" ?", r"\s*").replace(" ", r"(?:[ ]|\n[ ]*)")
 _COMMAND = re.compile(
     rf"""`(?P<quoted>[^`]+)`
-    | ^\ * (?=(?:{_BEGINNING})|\.[a-z]+\b) (?P<apart>\S+(?:\ \S+)*)
+    | ^\ * (?=(?:{_BEGINNING})|\.[a-z]+\b|(?<=\ )[^`\n]*(?:\|\ |\$\()(?:{_BEGINNING})) (?P<apart>\S+(?:\ \S+)*)
     | (?<![\w./'"-]) (?=(?:{_BEGINNING})) (?P<unmarked>.+)""",
     re.MULTILINE | re.VERBOSE,
 )

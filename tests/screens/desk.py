@@ -65,7 +65,7 @@ class Desk:
     def prepare(self, script: str) -> None:
         """Run a script off the screen."""
         script = _renamed(script, NODES, self.addresses)
-        subprocess.run(["sh", "-ec", script], env=self._variables, cwd=self.home, check=True)
+        subprocess.run(["sh", "-ec", script], env=self._variables, cwd=self.home, umask=0o022, check=True)
 
     def type(self, *lines: str) -> str:
         """Type each line at a prompt or a question. Returns what they have added to the screen."""
@@ -121,7 +121,7 @@ def _levelled(text: str, varying: Varying) -> str:
 
 
 def _without_layout(screen: str) -> list[str]:
-    return re.sub(r"([-─]){3,}", r"\1", screen).split()
+    return re.sub(r"[-─+]{3,}|\|", " ", screen).split()
 
 
 def _renamed(text: str, old: Sequence[str], new: Sequence[str]) -> str:
@@ -137,5 +137,5 @@ def opened(columns: int) -> Iterator[Desk]:
         with Screen(["bash", "--norc", "--noprofile", "--noediting"], variables, home, _EMULATED_COLUMNS) as screen:
             _wait_for_prompt(screen)
             desk = Desk(screen, variables, home, columns)
-            desk.type(f"stty cols {columns}")
+            desk.type(f"umask 022; stty cols {columns}")
             yield desk

@@ -40,7 +40,7 @@ def models(call: Call, *, query: str | None) -> Result | ExitCode:
     application = keeper(chosen, [call.database or ""])
     if application is None:
         keepers = [known for known in applications.ALL if known.model_tables]
-        names = " or ".join(f"-C {known.name}" for known in keepers)
+        names = " or ".join(f"`-C {known.name}`" for known in keepers)
         databases = " or ".join(known.database for known in keepers)
         advice = f"Use {names}, or the database {databases}."
         raise InterfaceError("this cluster is not known to have models", advice=advice)
@@ -79,7 +79,7 @@ def _query_all(call: Call, all_models: Sequence[Model], query: str) -> ExitCode:
     finally:
         table.finish()
     if failures:
-        lines = "".join(f"\n  {text}" for text in failures)
+        lines = "".join(f"\n- {text}" for text in failures)
         raise Error(f"the query failed in {len(failures)} of {counted(len(all_models), 'model')}:{lines}")
     return ExitCode.OK
 

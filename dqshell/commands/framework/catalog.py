@@ -247,7 +247,8 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
 
 def take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tuple[str, list[str]]:
     """The first word that is neither one of the options nor its value, and the words without it; "" if none."""
-    found = peek(options, arguments, allow_interspersed_args=False)
+    output = click.Option(["-o", "--output"])  # whatever it means to the command, the next word is its value
+    found = peek([*options, output], arguments, allow_interspersed_args=False)
     left, values = found.args, list(found.params.values())
     for number, word in enumerate(left):
         place = len(arguments) - len(left) + number

@@ -245,7 +245,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
         return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
         command, help = shell_command("dqshell", name), shell_command("dqshell", name, "--help")
-        advice = f"Type it in a shell; {help} explains it.{_ALTERNATIVE_HINTS.get(name, '')}"
+        advice = f"Type it in a shell; `{help}` explains it.{_ALTERNATIVE_HINTS.get(name, '')}"
         raise InterfaceError(f".{name} is not a command of the prompt, but `{command}` is one", advice=advice)
     if not found and name.upper() in VERBS:
         advice = f"{name.upper()} is SQL. Type it without the dot, and end it with a semicolon."
@@ -260,7 +260,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
 _ALIASES = {"h": "headers", "indices": "indexes"}
 
 _ALTERNATIVE_HINTS = {
-    "export": " Or send the next result to a file with .once FILE.",
+    "export": " Or send the next result to a file with `.once FILE`.",
     "history": " For what you typed: .last, or Ctrl-R.",
     "recover": " Unlike sqlite3's .recover, it restores a lost quorum, and repairs no database.",
 }
@@ -270,19 +270,19 @@ _ADVICE_FOR_MISSING_COMMANDS = {
         ("kill", "pause", "resume", "start", "stop"),
         "It exists only at the prompt of a temporary sandbox. Elsewhere, it is a subcommand of sandbox.",
     ),
-    **dict.fromkeys(("demote", "promote"), "To change the role of a node, type: .assign NODE voter|standby|spare"),
+    **dict.fromkeys(("demote", "promote"), "To change the role of a node, type:\n  .assign NODE voter|standby|spare"),
     "open": "The databases belong to the cluster: .use switches to another one.",
     "status": ".show shows the connection, and .nodes the cluster.",
     "undo": "Use ROLLBACK before a commit. Afterwards, the subcommand `history` writes the SQL that undoes a change.",
     "views": r".tables lists the views with the tables, and \dv lists only them.",
     # Those of Juju's shell.
-    "switch": "To switch to another database or model, type: .use NAME",
-    "ddl": "To see the definition of a table, type: .schema TABLE",
-    "triggers": ".schema TABLE shows a table with its triggers.",
+    "switch": "To switch to another database or model, type:\n  .use NAME",
+    "ddl": "To see the definition of a table, type:\n  .schema TABLE",
+    "triggers": "`.schema TABLE` shows a table with its triggers.",
     **dict.fromkeys(
-        ("fk-list", "fk_list", "foreign-key-list"), r"\d TABLE shows the foreign keys from and to a table."
+        ("fk-list", "fk_list", "foreign-key-list"), r"`\d TABLE` shows the foreign keys from and to a table."
     ),
     "describe-cluster": ".nodes shows the cluster.",
-    "change-log": "To see Juju's latest changes, type: SELECT * FROM change_log ORDER BY id DESC LIMIT 20;",
-    "change-stream": "To see how far Juju's controllers have read, type: SELECT * FROM change_log_witness;",
+    "change-log": "To see Juju's latest changes, type:\n  SELECT * FROM change_log ORDER BY id DESC LIMIT 20;",
+    "change-stream": "To see how far Juju's controllers have read, type:\n  SELECT * FROM change_log_witness;",
 }

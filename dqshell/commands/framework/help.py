@@ -4,26 +4,28 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from typing import Any
+from textwrap import indent
 
 import click
 
 from ...errors import EXIT_CODE_MEANINGS
+from ...output.wrapping import wrapped
 from ...wording import listed
 from .catalog import COMMANDS, Action, CommandEntry
 from .dot_command import DotCommandSpec
 from .options import connection_options, sql_options
 from .parsing import is_among, long, options_of
+from .unknown_words import completion_line
 
 _MAX_WIDTH_COLUMNS = 100  # longer lines are hard to read
 _MIN_WIDTH_COLUMNS = 40
+_MAX_TERM_COLUMNS = 30  # a longer option gets a line of its own
 _SELDOM_USED_GROUP = "Also"  # the group of commands that are only named
 # The options that the help of `sql` only names.
 _SELDOM_USED_OPTIONS = (
     "--busy-timeout --idle-timeout --unsafe --via --transport --pin --server-name --insecure --no-readonly --trace "
     "--trace-values"
 ).split()
-_UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
 # The commands in these folders of dqshell/commands have a man page of their own.
 _MAN_PAGES = {
@@ -60,34 +62,27 @@ ALL_EXIT_CODES = {int(code): meaning for code, meaning in EXIT_CODE_MEANINGS.ite
 
 
 class _Page(click.HelpFormatter):
-    """A page of help, on which no option is broken at one of its hyphens."""
+    """A page of help, on which no option or command is broken."""
 
     def __init__(self, width: int) -> None:
         super().__init__(width=min(max(width, _MIN_WIDTH_COLUMNS), _MAX_WIDTH_COLUMNS))
 
-    def write_text(self, text: str) -> None:
-        super().write_text(_unbreakable(text))
-
-    def write_dl(self, rows: Iterable[tuple[str, str]], *arguments: Any, **more: Any) -> None:
-        super().write_dl([(term, _unbreakable(text)) for term, text in rows], *arguments, **more)
-
-    def getvalue(self) -> str:
-        return super().getvalue().replace(_UNBREAKABLE, "-")
+    def write_text(self, text: str, term: str = "") -> None:
+        """Write a paragraph, beside its `term` if it has one."""
+        start = " " * self.current_indent + term
+        for line in wrapped(text, self.width + 1, start, " " * len(start)) or [start.rstrip()]:
+            self.write(f"{line}\n")
 
 
-def _unbreakable(text: str) -> str:
-    return re.sub(r"--[\w-]+", lambda option: option[0].replace("-", _UNBREAKABLE), text)
-
-
-def _write_paragraphs(page: click.HelpFormatter, text: str) -> None:
+def _write_paragraphs(page: _Page, text: str) -> None:
     """Write indented paragraphs. One with indented lines stays as it is."""
-    paragraphs = []
-    for paragraph in text.split("\n\n"):
+    for number, paragraph in enumerate(text.strip().split("\n\n")):
+        if number:
+            page.write_paragraph()
         if "\n  " in paragraph:
-            paragraph = f"\b\n{paragraph}"  # click does not rewrap a paragraph after this mark
-        paragraphs.append(paragraph)
-    with page.indentation():
-        page.write_text("\n\n".join(paragraphs))
+            page.write(f"{indent(paragraph, '  ')}\n")
+        else:
+            page.write_text(paragraph.replace("\n", " "), "  ")
 
 
 def split_text(text: str) -> tuple[str, str, str]:
@@ -105,10 +100,15 @@ def man_page_of(entry: CommandEntry) -> str:
     return "dqshell"
 
 
-def _write_section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, str] | None]) -> None:
+def _write_section(page: _Page, title: str, rows: Iterable[tuple[str, str] | None]) -> None:
     if visible := [row for row in rows if row]:
+        room = min(max(len(term) for term, _ in visible), _MAX_TERM_COLUMNS)
         with page.section(title):
-            page.write_dl(visible)
+            for term, text in visible:
+                if len(term) > room:
+                    page.write_text("", term)
+                    term = ""
+                page.write_text(text, term.ljust(room + 2))
 
 
 def _option_row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
@@ -133,6 +133,9 @@ def overview(width: int) -> str:
     page.write_paragraph()
     seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM_USED_GROUP)
     page.write_text(f"{_SELDOM_USED_GROUP}: {seldom_used}. {_END}")
+    page.write_paragraph()
+    page.write_text("For completion with Tab, put this into ~/.bashrc (for zsh and fish, see `man dqshell`):")
+    page.write(f"  {completion_line('bash')}\n")
     _write_section(page, "Exit codes", [(f"{code:>3}", meaning) for code, meaning in ALL_EXIT_CODES.items()])
     return page.getvalue()
 
@@ -159,7 +162,7 @@ def explanation(entry: CommandEntry, width: int) -> str:
         with page.section("More options, which `man dqshell` explains"):
             page.write_text(", ".join(_SELDOM_USED_OPTIONS))
     elif shared:
-        page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
+        page.write("\nFor the connection and messages (-C, -s, -q, ...): see `dqshell sql --help`\n")
     subcommands = [other for other in COMMANDS.values() if f"{entry.name} " in other.name]
     _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])
     page.write(_pointer_to_details(entry))

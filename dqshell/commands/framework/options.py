@@ -75,7 +75,7 @@ def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
         is_known = name == "ignored" or any(param.name == name and param.expose_value for param in ctx.command.params)
         if is_given and not is_known and not ctx.resilient_parsing:
             raise InterfaceError(
-                f"{ctx.command_path} has no option --{name}", advice=f"{ctx.command_path} --help lists all."
+                f"{ctx.command_path} has no option --{name}", advice=f"`{ctx.command_path} --help` lists all."
             )
 
     return click.option(
@@ -88,7 +88,7 @@ def _refused_option(flag: str, ours: str) -> Decorator:
 
     def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
         if is_given and not ctx.resilient_parsing:
-            raise InterfaceError(f"{ctx.command_path.rstrip()} has no option {flag}", advice=f"Here it is {ours}.")
+            raise InterfaceError(f"{ctx.command_path.rstrip()} has no option {flag}", advice=f"Here it is `{ours}`.")
 
     return _sqlite3_option(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
 
@@ -144,14 +144,14 @@ def is_address(word: str) -> bool:
 def _read_certificate(text: str) -> str:
     """Check the value of -c, which other shells use for a command to run. Raises ValueError."""
     if is_to_be_run(text) and not os.path.exists(text):
-        raise ValueError("a certificate", 'Put SQL after the database, or use -e "SQL".')
+        raise ValueError("a certificate", 'Put SQL after the database, or use `-e "SQL"`.')
     return text
 
 
 def _read_mode(text: str) -> str:
     """Check the value of -f, which psql uses for a script. Raises ValueError."""
     if text.endswith(".sql"):
-        raise ValueError("a format", f"Use {shell_command('--read', text)}.")
+        raise ValueError("a format", f"Use `{shell_command('--read', text)}`.")
     return text
 
 
@@ -208,7 +208,13 @@ sqlite3_options = together(
 message_options = together(
     sqlite3_options,
     click.option("--errors", type=one_of("text|json"), help="how errors look on stderr. With json, each is one line"),
-    click.option("-q", "--quiet", is_flag=True, help="print only errors, warnings, and notices that data may be lost"),
+    click.option(
+        "-q",
+        "--quiet",
+        is_flag=True,
+        help="hide progress, and routine notices and warnings. Errors, and messages that data may be lost or a node "
+        "may crash, are still shown. So are results, but health and compare leave out what is in order",
+    ),
     click.option(
         "-v",
         "--verbose",

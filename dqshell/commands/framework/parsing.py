@@ -109,7 +109,7 @@ class Command(click.Command):
             raise InterfaceError(f"{error.option_name} takes no value") from None
         except click.UsageError:
             usage = f"{name} [OPTIONS] {self.arguments}".rstrip()
-            raise InterfaceError(f"usage: {usage}", advice=f"{name} --help explains it.") from None
+            raise InterfaceError(f"usage: {usage}", advice=f"`{name} --help` explains it.") from None
         typed = list(_options_in_order(self.params, args, ctx.allow_interspersed_args))
         ctx.meta[ORDER] = [option.name for option, _ in typed]
         ctx.meta[OVERRIDDEN] = list(_override_notices(self.options, typed))
@@ -139,17 +139,17 @@ class Command(click.Command):
         if not near and len(flag) > 2:  # it may be an abbreviation
             near = [name for name in known if name.startswith(flag)]
         if flag in ("-s", "--servers") and "--cluster" in known:
-            advice = f"This command reads a node's files, not a server. {command} --help explains it."
+            advice = f"This command reads a node's files, not a server. `{command} --help` explains it."
         elif flag in ("-o", "--output") and "--execute" in known:
-            advice = f"Redirect the output with >, or type: {shell_command('dqshell', 'export', '--help')}"
+            advice = f"Redirect the output with >, or type:\n  {shell_command('dqshell', 'export', '--help')}"
         elif near:
             advice = f"Did you mean {' or '.join(near)}?"
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
         elif "--execute" in known:  # the name of this command is usually left out
-            advice = f"{shell_command('dqshell', 'sql', '--help')} lists all options."
+            advice = f"`{shell_command('dqshell', 'sql', '--help')}` lists all options."
         else:
-            advice = f"{command} --help lists all options."
+            advice = f"`{command} --help` lists all options."
         return InterfaceError(f"{command} has no option {flag}", advice=advice)
 
     def values(self, ctx: click.Context) -> Values:

@@ -26,7 +26,7 @@ from .parsing import Command, options_of, peek, takes_value
 from .unknown_words import FOREIGN_COMMANDS, probable_command
 
 _MAX_REPAIRED_MISTAKES = 6
-_NO_GUESS = "dqshell --help lists all commands."
+_NO_GUESS = "`dqshell --help` lists all commands."
 
 # What other tools call an option, by our name for it.
 _ALIASES = {
@@ -88,15 +88,15 @@ def mistaken_words(
     # A guess at the database is only harmless for a command that changes nothing.
     if better[0] in ("backup", "compare"):
         line = [usual_database() if word == DATABASE else word for word in line]
-    return ConfigurationError(message, advice=f"Type: {exact_command('dqshell', *line)}")
+    return ConfigurationError(message, advice=f"Type:\n  {exact_command('dqshell', *line)}")
 
 
-def nothing_to_do(word: str) -> ConfigurationError:
+def nothing_to_do(word: str, which_databases: str) -> ConfigurationError:
     """The error for a word that is neither a command nor a database, and came without SQL."""
-    advice = _NO_GUESS
+    advice = f"{which_databases} {_NO_GUESS}"
     if ours := our_phrase([word]):
         GIVEN.values.pop("settings", None)  # a guess must not get --no-readonly
-        advice = f"Type: {shell_command('dqshell', *ours)}"
+        advice = f"Type:\n  {shell_command('dqshell', *ours)}"
     return ConfigurationError(f"{word!r} is neither a command nor a database, and no SQL was given", advice=advice)
 
 
@@ -116,6 +116,9 @@ def _repaired(words: list[str], mistakes: int = _MAX_REPAIRED_MISTAKES) -> list[
     guesses = [[*typed_name, *guess] for guess in _guesses(command, rest)]
     if name == "leader":  # only `nodes` has --watch
         guesses.append(["nodes", *rest])
+    if not typed_name and words[0].startswith("-"):  # a command's own option stands before its name
+        moved = ([*words[place:], *words[:place]] for place, word in enumerate(words) if word in COMMANDS)
+        guesses += [line for line in moved if _accepts(COMMANDS[split(line)[0]].load(), split(line)[1])]
     return next(filter(None, (_repaired(guess, mistakes - 1) for guess in guesses)), None)
 
 

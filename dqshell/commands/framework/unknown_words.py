@@ -7,14 +7,18 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import ConfigurationError, InterfaceError
+from ...output.report import shortened
 from ...system.shell_command import shell_command
 from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run
 
 _DIGITS = "0123456789"
+_CLAUSES = {"*", "=", "FROM", "INTO", "WHERE"}
+_OTHER_VERBS = {"ATTACH", "DESC", "DESCRIBE", "SHOW", "TRUNCATE", "USE"}
 INVISIBLE = "The input has an invisible character, as text from a web page or a chat often has. Delete it."
 
 # Commands of patronictl, etcdctl and similar tools, and ours for each; "" if we have nothing that does the same.
+# Each is so short that "hint: Did you mean ...?" fits into 40 columns.
 FOREIGN_COMMANDS = {
     **dict.fromkeys(("status", "list", "ls", "members", "member", "topology", "show", "cluster", "info"), "nodes"),
     **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown"), "transfer"),
@@ -25,13 +29,13 @@ FOREIGN_COMMANDS = {
     **dict.fromkeys(("snapshot", "save"), "backup"),
     **dict.fromkeys(("shell", "connect", "open", "query", "exec"), "sql DATABASE"),
     "version": "--version",
-    **{name: f"sql DATABASE .{name}" for name in ("databases", "tables")},
+    **{name: f"DATABASE .{name}" for name in ("databases", "tables")},
     **dict.fromkeys(("pause", "resume", "reinit"), ""),
 }
 # Other words that are typed at a prompt.
 _HINTS = {
     **dict.fromkeys(("clear", "cls"), "Ctrl-L clears the screen."),
-    "truncate": "SQLite has no TRUNCATE. DELETE FROM TABLE empties a table.",
+    "truncate": "SQLite has no TRUNCATE. `DELETE FROM TABLE` empties a table.",
     "start": "A transaction starts with BEGIN. In a temporary sandbox, .start starts a node.",
     "copy": r"SQLite has no COPY. Use \copy or .import.",
     "set": "SQLite has no SET. PRAGMA changes its settings, and .set those of the prompt.",
@@ -69,12 +73,20 @@ def is_no_sql(argument: str) -> bool:
 def how_to_complete(shell: str) -> str:
     if shell not in ("bash", "zsh", "fish"):
         return "Tab works only in bash, zsh and fish."
+    return f"To set up Tab, put this line into the start file of {shell}:\n  {completion_line(shell)}"
+
+
+def completion_line(shell: str) -> str:
     command = f"_DQSHELL_COMPLETE={shell}_source dqshell"
-    if shell == "fish":
-        line = f"{command} | source"
-    else:
-        line = f'eval "$({command})"'
-    return f"To set up Tab, put this line into the start file of {shell}:\n  {line}"
+    return f"{command} | source" if shell == "fish" else f'eval "$({command})"'
+
+
+def resembles_sql(word: str) -> bool:
+    """Whether this is a statement with a mistake, or one of another shell, rather than a name such as "my shop"."""
+    first, *more = word.upper().split() or [""]
+    if first.startswith(("\\", "/*")) or word.endswith(";"):
+        return True
+    return bool(more) and bool(_CLAUSES.intersection(more) or first in _OTHER_VERBS or _closest(first, VERBS))
 
 
 def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:
@@ -85,8 +97,12 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
             advice="restore copies an SQLite file into the cluster, import a table.",
         )
     if is_address(word):
-        advice = f"Type: {shell_command('dqshell', '-s', word, 'DATABASE')}"
+        advice = f"Type:\n  {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
+    if resembles_sql(word):
+        verb = _closest(word.upper().split()[0], VERBS)
+        advice = f"Did you mean {verb}?" if verb else "To run it, put the name of a database before it."
+        return ConfigurationError(f"{shortened(word)!r} is not a database, and does not begin like SQL", advice=advice)
     if word == "completion":
         advice = how_to_complete(os.path.basename(os.environ.get("SHELL", "bash")))
     elif meant := probable_command(word) or _probable_database(word, known):

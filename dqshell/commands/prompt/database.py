@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+from ...driver import Session
+from ...driver.routing.database_names import names_at, which_databases
 from ...output.console import Cell
 from ...sql.references import references
 from ...sql.schema import create_statements, indented, index_lines, table_lines
@@ -39,13 +41,21 @@ def _databases(shell: Shell) -> None:
     access = "r/o" if session.readonly else "r/w"
     if session.database or not console.is_for_a_person:
         console.line(f"main: {session.database} {access}")
-    if not console.is_for_a_person:
-        return
-    others = [name for name in session.known_databases if name != session.database]
-    if others:
-        console.notice(f"known here: {', '.join(others)}; .use DATABASE opens one")
-    elif not session.database:
-        console.notice("no database is open, and none is known here; .use DATABASE opens one")
+    if console.is_for_a_person or not is_known(session):
+        console.notice(f"`.use DATABASE` opens one. {which_databases(known_names(session), most=None)}")
+
+
+def known_names(session: Session) -> list[str]:
+    """The databases of the session's cluster, also before it has connected."""
+    return session.known_databases if session.members else names_at(session.addresses)
+
+
+def is_known(session: Session) -> bool:
+    """False if the name of the session's database may be wrong. No node is asked, because that can cost a copy."""
+    if session.databases is None or session.creation.is_settled:
+        return True
+    name = session.database
+    return name in session.known_databases + known_names(session) or session.databases.has(name, session.members)
 
 
 @_database("schema [PATTERN...]", short="sc", options=("--indent", "--nosys"))

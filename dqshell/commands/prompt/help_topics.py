@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from textwrap import wrap
 from typing import NamedTuple
 
 from ...config.schema import SHELL
+from ...output.fitting import aligned
+from ...output.wrapping import wrapped
 from ...render.settings import MODE_NAMES
 from ..framework.dot_command import DotCommandSpec
 from ..framework.help import dot_explanation, dot_overview
@@ -76,7 +77,7 @@ TOPICS = {
     "cluster": Topic(
         "look at the nodes, and check their health",
         ("Look", "Also"),
-        text="To move the leader or to change the members, see .help maintain.",
+        text="To move the leader or to change the members, see `.help maintain`.",
     ),
     "maintain": Topic("move the leader, restart nodes, change the members", ("Maintain",)),
     "data": Topic("import, export, back up and restore", ("Data",)),
@@ -90,11 +91,11 @@ TOPICS = {
     "settings": Topic(
         "your own prompt, startup commands, the pager",
         rows={name: key.help for name, key in SHELL.items()},
-        text=".set NAME VALUE changes a setting until you leave. To keep it, put it under [shell] in "
+        text="`.set NAME VALUE` changes a setting until you leave. To keep it, put it under [shell] in "
         '~/.config/dqshell/config.toml. There, prompt_color = "red" under [clusters.NAME] marks a production cluster. '
         "See dqshell-config(5).",
     ),
-    "keys": Topic("editing, history and completion", rows=_KEYS, text="For the keys of vi, type .set keys vi"),
+    "keys": Topic("editing, history and completion", rows=_KEYS, text="For the keys of vi, type `.set keys vi`."),
     "backslash": Topic(
         r"psql's commands, such as \d and \x",
         rows=_BACKSLASH,
@@ -130,17 +131,11 @@ def topic_page(name: str, commands: Commands, width: int) -> list[str]:
     members = {word: command for word, command in commands.items() if command.group in topic.groups and word != name}
     lines = dot_overview(members, width) + _table(topic.rows or {}, width)
     if topic.text:
-        lines += ["", *wrap(topic.text, width - 1, break_on_hyphens=False, break_long_words=False)]
+        lines += ["", *wrapped(topic.text, width)]
     if name in commands:
         lines = [*dot_explanation(commands[name], width), "", *lines]
     return lines
 
 
 def _table(rows: Rows, width: int) -> list[str]:
-    indent = max(map(len, rows), default=0) + 4
-    lines = []
-    for term, text in rows.items():
-        lines += wrap(
-            text, max(width, indent + 20) - 1, initial_indent=f"  {term}".ljust(indent), subsequent_indent=" " * indent
-        )
-    return lines
+    return list(aligned([(f"  {term}", text) for term, text in rows.items()], width))

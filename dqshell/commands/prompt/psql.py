@@ -84,7 +84,7 @@ def _help(shell: Shell, *words: str) -> None:
     try:
         _dot("help", shell, topic)
     except InterfaceError:  # the user means SQL, so a dot-command with a similar name would be no help
-        advice = f"dqlite runs SQLite's SQL: see {MANUAL}\n  .help lists the commands."
+        advice = f"dqlite runs SQLite's SQL: see {MANUAL}\n.help lists the commands."
         raise InterfaceError(f"there is no help on {topic!r}", advice=advice) from None
 
 

@@ -78,7 +78,7 @@ def save(name: str, sql: str) -> Path:
     if not _NAME.fullmatch(name):
         raise InterfaceError(
             f"{name!r}: a query's name can have only letters, digits, - and _",
-            advice="Unlike in sqlite3, .save saves a statement. To save the database, use .backup FILE.",
+            advice="Unlike in sqlite3, .save saves a statement. To save the database, use `.backup FILE`.",
         )
     path = directory() / f"{name}.sql"
     try:

@@ -25,7 +25,7 @@ def show_recent(console: Console, recent: Sequence[RecentStatement]) -> None:
         texts = abridged([with_values(done) for done in recent])
     else:
         texts = [shortened(done.sql) for done in recent]
-    if console.is_for_a_person and console.settings.mode in ("auto", "table", "box"):
+    if console.fits_tables:
         for line in _lines(recent, texts, console.environment.width):
             console.line(line)
         return

@@ -6,6 +6,7 @@ from functools import partial
 
 from ...cluster.status.target import Target
 from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
+from ...driver.routing.database_names import which_databases
 from ...errors import InterfaceError
 from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
@@ -16,6 +17,7 @@ from ..framework.options import choose
 from ..framework.words import on_or_off
 from . import queries
 from .connecting import connect_to
+from .database import is_known, known_names
 from .recent_statements import show_recent
 from .watching import watch
 
@@ -84,7 +86,11 @@ def _use(shell: Shell, database: str) -> None:
     from ..framework import juju_models
 
     check_free(shell)
-    shell.use(shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console)))
+    session = shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console))
+    shell.use(session)
+    is_model = session.database != database
+    if not (shell.reads_script or is_model or is_known(session)):  # in a script, the next statement tells
+        shell.console.notice(f"{database!r} is not known to exist. {which_databases(known_names(session), database)}")
 
 
 @dot_command("Applications", "query-models STATEMENT", short="que", offline=True)
@@ -164,7 +170,7 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
     settings["exactly_once"] = shell.session.exactly_once
     settings["idle_timeout"] = shell.session.limits.idle
     if name in ONLY_IN_FILE:
-        raise InterfaceError(f"{name} can only be set in the configuration file", advice="See .help settings.")
+        raise InterfaceError(f"{name} can only be set in the configuration file", advice="See `.help settings`.")
     if name is not None and name not in settings:
         raise InterfaceError(f"there is no setting {name!r}; there are: {', '.join(sorted(settings))}")
     if name is None or value is None:
@@ -204,7 +210,7 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
     """Save a statement under a name.
 
     Without STATEMENT, the last statement is saved. Each goes to its own file in ~/.local/share/dqshell/queries. To run
-    it, type .run NAME. Unlike in sqlite3, this does not save the database: .backup does.
+    it, type `.run NAME`. Unlike in sqlite3, this does not save the database: .backup does.
 
     Examples:
       .save busy

@@ -23,7 +23,7 @@ from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS
 from ..framework.options import is_address, is_to_be_run, sql_options
 from ..framework.parsing import ORDER, Kind
-from ..framework.unknown_words import how_to_complete, is_no_sql, mistaken_database, probable_command
+from ..framework.unknown_words import how_to_complete, is_no_sql, mistaken_database, probable_command, resembles_sql
 from .interpreter import Interpreter
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
 def sql(call: Call, *words: str) -> int:
     """Run SQL: at a prompt, from arguments, from files, or from stdin.
 
-    The word "sql" is only needed if a database has the name of a command.
+    The word "sql" is only needed if a database has the name of a command, or a new one has a similar name.
 
     Examples:
       dqshell library
@@ -81,13 +81,13 @@ def sql(call: Call, *words: str) -> int:
         words = (call.database, *words)
     database = words[0] if words else call.database
     _check_words(call, database, words)
-    return _run_on_cluster(call, database, words[1:], may_be_command)
+    return _run_on_cluster(call, database, words[1:], may_be_command or (len(words) == 1 and resembles_sql(words[0])))
 
 
 def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str], may_be_command: bool) -> int:
     """Run the input on the cluster, and return the exit code.
 
-    With `may_be_command`, the name of a database that does not exist may be a mistyped command.
+    With `may_be_command`, the name of a database that does not exist may be a mistyped command or statement.
     """
     chosen = call.chosen
     call.console = output = console(call, statements)
@@ -135,7 +135,7 @@ def _check_behind_server(words: Sequence[str]) -> None:
     if words[1:] and words[1] in COMMANDS:
         raise ConfigurationError(
             f"a command begins with its name, not with {words[0]!r}",
-            advice=f"Type: {shell_command('dqshell', '-s', *words)}",
+            advice=f"Type:\n  {shell_command('dqshell', '-s', *words)}",
         )
 
 
@@ -143,14 +143,17 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
     """Raise ConfigurationError if there is no database, or if the words cannot be a database and SQL."""
     needs_none = bool(call.chosen["servers"]) and _is_prompt(call, words)  # .use opens one
     if database is None and not needs_none:
-        raise ConfigurationError("no database given", advice=_BEGIN)
+        advice = _BEGIN
+        if call.chosen["servers"]:
+            advice = f"Name it as the first argument, or in DQSHELL_DATABASE. {call.which_databases()}"
+        raise ConfigurationError("no database given", advice=advice)
     if database is not None and is_to_be_run(database):
         raise ConfigurationError(
             f"{shortened(database)!r} is not the name of a database",
-            advice="Put the database's name before it, or use -e SQL.",
+            advice=f"Put the database's name before it. {call.which_databases()}",
         )
     if words[1:] and is_address(words[1]):
-        advice = "See dqshell --help."
+        advice = "See `dqshell --help`."
         if meant := probable_command(words[0]):
             advice = f"Did you mean {meant}?"
         raise ConfigurationError(
@@ -307,14 +310,16 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
         if is_idle:
             raise
         return
+    others = call.which_databases(name)
     if error := mistaken_database(name, databases.names(members)):
-        raise error
+        needs_database = "DATABASE" in probable_command(name)
+        raise error.amended(advice=f"{error.advice}\n{others}") if needs_database else error
     if is_idle:
         from ..framework.suggestions import nothing_to_do
 
         GIVEN.values["opened"] = None  # the line that is suggested must not take it for a database
-        raise nothing_to_do(name)
-    call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it")
+        raise nothing_to_do(name, others)
+    call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it. {others}")
 
 
 def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int:

@@ -1,0 +1,120 @@
+"""A newcomer's mistakes each lead somewhere."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+
+import pytest
+
+from dqshell.commands.framework.catalog import COMMANDS, split
+from dqshell.commands.framework.help import explanation
+from dqshell.commands.framework.unknown_words import resembles_sql
+from dqshell.config.servers import with_file_scheme
+from tests.cli.program import within
+from tests.conftest import STEADY_LATENCY_MS, running_sandbox
+
+
+@pytest.fixture(scope="module")
+def node(launcher):
+    with running_sandbox(1, STEADY_LATENCY_MS, launcher) as sandbox:
+        assert within("-s", sandbox.addresses[0], "shop", "CREATE TABLE orders (a)").code == 0
+        yield sandbox.nodes[0]
+
+
+@pytest.fixture
+def run(node, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (tmp_path / "orders.csv").write_text("a\n1\n")
+    return lambda line, **more: within(*shlex.split(line), DQSHELL_SERVERS=node.address, DQSHELL_CREATE="", **more)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "-e .databases",
+        "databases",
+        "tables",
+        "'SELECT 1'",
+        "size",
+        "sessions",
+        "backup copy.db",
+        "restore copy.db",
+        "export orders",
+        "import orders.csv",
+        "health --write",
+        "main",
+        "main .databases",
+        "main .tables",
+        "main .dump",
+        "main --no-create 'SELECT 1'",
+        "backup main copy.db",
+        "dump --leader main",
+        "size main",
+    ],
+)
+def test_a_missing_or_wrong_database_gets_the_known_names_or_else_inspect(line, run):
+    assert "`dqshell inspect" in run(line).stderr
+    assert run("shop .tables").code == 0
+    assert "known here: shop" in run(line).stderr
+
+
+def test_the_command_that_is_named_lists_the_databases(run, node):
+    [line] = re.findall("`dqshell (inspect.*)`", run("-e .tables").stderr)
+    assert "shop" in run(line.replace("DATA_DIR", node.home)).stdout
+
+
+def test_a_script_that_lists_a_known_database_stays_silent(run):
+    assert run("shop .tables .databases").stderr == run("shop .databases").stderr == ""
+
+
+def test_a_folder_may_be_named_like_an_address(run, node, tmp_path):
+    folder = tmp_path / node.address
+    folder.mkdir()
+    for name in "cluster.yaml", "members":
+        (folder / name).write_text(f"[{{Address: '{node.address}'}}]")
+        for path in f"{folder}/{name}", f"{node.address}/{name}":
+            assert run(f"-s {path} leader").stdout == f"{node.address}\n"
+    assert "cannot read" in run(f"-s demo/{node.address}/cluster.yaml leader").stderr
+
+
+@pytest.mark.parametrize("text", ["unix:/a.yaml", "a.invalid:1,unix:/a.yaml", "dqlite://a.invalid:1/a.yaml", "[::1]:1"])
+def test_an_address_is_no_path(text):
+    assert with_file_scheme(text) == text
+
+
+@pytest.mark.parametrize("text", ["SELCT * FROM orders", "selec 1", "SHOW TABLES", "get a from t", r"\dt", "comit;"])
+@pytest.mark.parametrize("command", ["", "sql"])
+def test_mistyped_sql_is_no_database(command, text, run):
+    done = run(f"{command} '{text}'", DQSHELL_DATABASE="shop")
+    assert (done.code, "does not begin like SQL" in done.stderr) == (2, True)
+
+
+def test_a_name_with_blanks_stays_a_database(run, tmp_path):
+    assert not resembles_sql("my shop")
+    assert run("'imports from erp'", stdin="CREATE TABLE parts (a);").code == 0
+    (tmp_path / "dqshell/databases").unlink()
+    assert run("'imports from erp'").code == 0
+    assert run("'imports from erp' .tables").stdout == "parts\n"
+
+
+def test_the_format_of_other_tools_may_stand_before_the_command(run, node):
+    for line in "-o json nodes", "--output json --wait 9 nodes":
+        assert json.loads(run(line).stdout)[0]["address"] == node.address
+    assert run("-o json shop 'SELECT 1 AS a'").stdout == run("-f json shop 'SELECT 1 AS a'").stdout
+    assert "Type: dqshell nodes -f tsv" in run("-o tsv nodes").stderr
+    assert split("kube -o yaml get pods".split()) == ("kube get", ["-o", "yaml", "pods"])
+
+
+def test_quiet_hides_notices_but_no_results(run):
+    assert "notice" in run("main .databases").stderr
+    done = run("-q main .databases")
+    assert (done.stdout, done.stderr) == ("main: main r/w\n", "")
+
+
+@pytest.mark.parametrize("width", [40, 80, 200])
+def test_no_help_breaks_a_command(width):
+    lines = [line for entry in COMMANDS.values() for line in explanation(entry, width).splitlines()]
+    assert not [line for line in lines if line.count("`") % 2]
