@@ -311,7 +311,7 @@ def test_a_name_is_taken_back_while_the_table_of_its_children_comes_back(tmp_pat
     ("change", "later", "end"),
     [
         (COUNT, COUNT, undone(*PROMOTED, naming=["users 2"])),
-        (RENAME, COUNT, refused("users 2", "grants 7")),
+        (RENAME, RENAME.replace("rob", "roy"), refused("users 2", "grants 7")),
         (COUNT, REVOKE, undone("+users(2, 'bob', 0)", "-users(2, 'bob', 1)", naming=["grants 7"])),
     ],
 )

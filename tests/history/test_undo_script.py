@@ -149,7 +149,7 @@ def test_a_row_comes_back_only_if_its_unique_values_are_free(tmp_path, columns, 
 
 def test_a_row_stays_away_with_the_one_that_would_have_given_up_its_value(tmp_path):
     moved = DELETE, "UPDATE t SET u = 'b'"
-    assert undo_of(tmp_path, ROWS, moved, "UPDATE t SET v = 5", partial=True) == refused("t 1", "t 2")
+    assert undo_of(tmp_path, ROWS, moved, "UPDATE t SET u = 'z'", partial=True) == refused("t 1", "t 2")
 
 
 def test_a_row_that_a_unique_expression_keeps_away_is_named(tmp_path):

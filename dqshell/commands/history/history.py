@@ -61,7 +61,7 @@ _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are
     multiple=True,
     help="print SQL that undoes these transactions, all or nothing; repeatable",
 )
-@click.option("--partial", is_flag=True, help="with --undo: undo the rows that can be undone, and list the others")
+@click.option("--partial", is_flag=True, help="with --undo: undo the rows and columns that allow it, and list the rest")
 @directory_option
 @output_options
 @data_options

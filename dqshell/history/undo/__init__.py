@@ -7,6 +7,7 @@
     later           what the other entries have changed, up to the end of the log
     identity        whether a key still means the same row
     parents         the checks of the rows that are referred to
+    merges          the rows that a partial undo sets back although their other columns have changed
     order           an order of the changes that suits triggers, foreign keys and unique values
     terms           the SQL for one row: its name, its key, its values
     checks          the conditions under which a row cannot be taken back
@@ -32,6 +33,7 @@ from .checks import Checks
 from .current_schema import Present, open_copy
 from .identity import Identity
 from .later import Later
+from .merges import Merges
 from .parents import Parents
 from .plan import make_plan
 from .rehearsal import find_advice
@@ -69,8 +71,9 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
             len(plan.conflicts),
         )
         parents = Parents(identity, present, application_of(undone.tables))
-        checks = Checks(plan, present, identity, parents, partial=partial)
-        return list(UndoScript(plan, present, checks, partial=partial).lines())
+        merges = Merges(plan, present, later, parents, partial=partial)
+        checks = Checks(plan, present, identity, parents, merges, partial=partial)
+        return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
 
 
 def undo_with_advice(log: Log, undone: Undone, command: Callable[..., str]) -> Sequence[str]:

@@ -11,6 +11,7 @@ from ...render.values import sanitize
 from ...sqltext.quoting import fold
 from .current_schema import CurrentTable, Present, Reference
 from .identity import Identity, doubt, may_be_another
+from .merges import Merges, is_merged
 from .parents import Check, Parents
 from .plan import UndoPlan
 from .rows import UndoneRow
@@ -35,12 +36,13 @@ class Checks:
     """Writes the checks for a plan. Rows are named by SQL expressions, as `label` returns them."""
 
     def __init__(
-        self, plan: UndoPlan, present: Present, identity: Identity, parents: Parents, *, partial: bool
+        self, plan: UndoPlan, present: Present, identity: Identity, parents: Parents, merges: Merges, *, partial: bool
     ) -> None:
         self._plan = plan
         self._identity = identity
         self._present = present
         self._parents = parents
+        self._merges = merges
         self._partial = partial
         self._tables = {table_plan.table.name: table_plan for table_plan in [*plan.changed, *plan.dropped]}
         self._indexes: dict[tuple[str, tuple[str, ...], bool], dict[tuple[object, ...], list[UndoneRow]]] = {}
@@ -73,7 +75,7 @@ class Checks:
     def of(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Yield the checks of a row. The first that holds is its reason."""
         if row.conflict:
-            yield Check(row.conflict)
+            yield Check(row.conflict, self._unless_merged(table, row, "1"))
         yield from self._check_life(table, row)
         if table.name not in self._plan.created:  # such a table does not exist yet when the checks run
             yield from self._check_as_left(table, row)
@@ -100,10 +102,12 @@ class Checks:
         """Check that a row is still as the transactions left it; or if they have deleted it, that its key is free."""
         taken = exists(table.name, has_key(table, row))
         if row.after:
-            changed = f"NOT {exists(table.name, is_as_left(table, row))}"
+            changed = self._unless_merged(table, row, f"NOT {exists(table.name, is_as_left(table, row))}")
             if self._tables[table.name].is_log:  # it does no harm if the row is gone already
                 changed += f" AND {taken}"
             yield Check("it was changed or deleted since", self._unless_back(table, row, changed))
+            if row in self._merges.rows:
+                yield from self._merges.checks(table, row)
         elif table.rowid not in key_of(table, row):
             yield Check("a row with its key exists", self._unless_back(table, row, taken))
         elif not self._partial:
@@ -111,6 +115,11 @@ class Checks:
         else:  # it gets another rowid, but only once
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
             yield Check("a row with its values exists", f"{taken} AND {exists(table.name, same)}")
+
+    def _unless_merged(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
+        if row in self._merges.rows:
+            return f"{condition} AND NOT {is_merged(table, row)}"
+        return condition
 
     def _unless_back(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
         """Narrow a condition so that, in a partial undo, it does not hold for a row that has its old values already."""

@@ -103,6 +103,7 @@ class Present:
         self._connection = connection
         self.schema = SchemaReader(lambda sql, params: self.rows(sql, *params))
         self._tables: dict[str, CurrentTable | None] = {}
+        self.version: int = self.rows("PRAGMA schema_version")[0][0]  # before any `change`
 
     def rows(self, sql: str, *values: Value) -> list[Any]:
         return self._connection.execute(sql, values).fetchall()

@@ -8,7 +8,7 @@ The log has only the result of each transaction. If one deletes a row and SQLite
 like an update. So an update leaves a doubt, unless one of these holds:
 
     the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
-    the row keeps its marks (see `_marks`)         they name the row as a key does
+    the row keeps its marks (see `marks_of`)       they name the row as a key does
     it has no marks, and a greater id lives on     SQLite reuses only the greatest ids
     an untouched table refers to the row           its foreign key would not have let the row go
 """
@@ -112,7 +112,7 @@ class Identity:
         before = without(update.before, self._later.timestamps[table.name].moving)
         if table.counts_ids or not may_be_another(table, before, update.after):
             return False
-        return bool(_marks(table, before)) or not self._is_below_another(table, before[table.keys[0]])
+        return bool(marks_of(table, before)) or not self._is_below_another(table, before[table.keys[0]])
 
     def _is_below_another(self, table: CurrentTable, id: Value) -> bool:
         """Whether a row with a greater id has been there all the time. Only the next few are looked at."""
@@ -158,10 +158,10 @@ def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | N
         return False
     # A column that one of them lacks was added, dropped or renamed.
     changed = {name for name, value in before.items() if after.get(name, value) != value}
-    return bool(changed) and all(changed & names for names in _marks(table, before))
+    return bool(changed) and all(changed & names for names in marks_of(table, before))
 
 
-def _marks(table: CurrentTable, row: Fields) -> list[set[str]]:
+def marks_of(table: CurrentTable, row: Fields) -> list[set[str]]:
     """The sets of columns by which a row is known beside its id: each unique value, or else all texts but times."""
     uniques = [set(unique) for unique in table.uniques if tuple(unique) != table.keys and values_of(row, unique)]
     texts = {name for name, value in row.items() if isinstance(value, (str, bytes)) and not time_of(value)}

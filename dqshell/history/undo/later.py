@@ -94,7 +94,7 @@ class Later:
         events = [event for event in log.events if event.frames and event.frames.database == undone.database]
         entries = [event.index for event in events if undone.entries[0] < event.index <= log.last]
         self._entries = [entry for entry in entries if entry not in self._undone]
-        self._schema_changes = schema_changes(events)
+        self.schema_changes = schema_changes(events)
         self._undone_rows = {(row.table, row.key) for row in [*undone.rows, *undone.unchanged]}
         self._tables: dict[str, LaterTable] = {}
         self._children: dict[Reference, dict[_Values, LaterChildren]] = {}
@@ -129,7 +129,7 @@ class Later:
                 elif not change.table:
                     for table in tables.values():
                         table.unknown.append(entry)
-            if entry in self._schema_changes and entry not in self._signed:
+            if entry in self.schema_changes and entry not in self._signed:
                 _note_renumbering(tables, entry, step.changes)
 
     def _ignored(self, name: str) -> set[str]:
@@ -204,7 +204,7 @@ class Later:
 
     def _may_be_swap(self, entry: int) -> bool:
         """Whether it may be the end of a large restore, which replaces tables without writing their pages."""
-        if entry not in self._schema_changes:
+        if entry not in self.schema_changes:
             return False
         with open_copy(self._log, self._database, entry - 1) as node:
             return bool(staged_among(Present(node.connection).names()))

@@ -77,19 +77,18 @@ class Parents:
                 yield name, Check(lost.why, is_doubt=lost.is_doubt)
             if name not in compared:
                 compared.add(name)
-                is_same = exists(table.name, is_row(table, parent, self._steady_values(parent)))
+                is_same = exists(table.name, is_row(table, parent, self.steady_values(table.name, parent.after or {})))
                 yield name, Check(f"it was changed after entry {end - 1}, where the log ends", f"NOT {is_same}")
             self.follow_all(name, table, parent, since)
 
-    def _steady_values(self, row: UndoneRow) -> Fields:
+    def steady_values(self, table: str, fields: Fields) -> Fields:
         """The values that the script compares. Times change all the time, and secrets must not get into it."""
-        fields = row.after or {}
         return {
             name: value
             for name, value in fields.items()
             if not time_of(value)
             and not (isinstance(value, (str, bytes)) and len(value) > _MAX_COMPARED_VALUE_LENGTH)
-            and not (self._application and self._application.is_secret(row.table, name, fields))
+            and not (self._application and self._application.is_secret(table, name, fields))
         }
 
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 
 from ...render.literals import expression, identifier
 from ...sqltext.quoting import text_literal
 from .current_schema import CurrentTable
 from .findings import THE_SCHEMA, make_finding, record, with_reason
+from .merges import Merge, is_merged
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import (
@@ -17,9 +18,11 @@ from .terms import (
     has_key,
     has_values,
     is_back,
+    is_row,
     joined,
     label,
     label_in_trigger,
+    only,
     without,
 )
 
@@ -34,7 +37,8 @@ _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -
 class ResultCheck:
     """Writes these parts of a script: `watch_tables` before the changes, and `check` and `verdict` after them."""
 
-    def __init__(self, plan: UndoPlan, *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, Merge], *, partial: bool) -> None:
+        self._merges = merges
         self._plan = plan
         self._partial = partial
         self._watched = {table.name for table in plan.watched}
@@ -76,7 +80,7 @@ class ResultCheck:
             why = "a trigger, a constraint or a column's type keeps it from getting its old values"
             moving = plan.timestamps[table.name].moving
             for row in table_plan.rows:
-                back = is_back(table, row, apart_from=moving)
+                back = self._is_restored(table, row)
                 if self._partial and row.after is None:  # it may have got another rowid
                     back = exists(table.name, has_values(table, without(row.before, moving)) or "1")
                 else:
@@ -93,12 +97,23 @@ class ResultCheck:
             if self._is_counted(table):
                 yield with_reason(expression(table.name), "a trigger replaces one of its rows", _lost_rows(table))
 
+    def _is_restored(self, table: CurrentTable, row: UndoneRow) -> str:
+        """The condition that a row has the old values that it was to get."""
+        back = is_back(table, row, apart_from=self._plan.timestamps[table.name].moving)
+        if merge := self._merges.get(row):
+            has_old_values = exists(table.name, is_row(table, row, only(row.before, merge.columns)))
+            return f"{back} OR {is_merged(table, row)} AND {has_old_values}"
+        return back
+
     def _check_triggered_columns(self, table: CurrentTable, row: UndoneRow) -> Iterator[str]:
         """Yield findings that name the column, for those that triggers set to something else than a timestamp."""
         for column in self._plan.timestamps[table.name].others:
             if row.before and column in row.before:
                 why = f"a trigger keeps its {identifier(column)} from getting the old value"
-                yield with_reason(label(table, row), why, _is_not_reset(table, row, column))
+                differs = _is_not_reset(table, row, column)
+                if row in self._merges and column not in row.changed:
+                    differs += f" AND NOT {is_merged(table, row)}"
+                yield with_reason(label(table, row), why, differs)
 
     def _check_others(self) -> Iterator[str]:
         """Find the rows that have changed, and were not to."""
@@ -146,7 +161,7 @@ class ResultCheck:
             moving = timestamps[table.name].moving
             for column, row in product(moving, plan.rows):
                 if row.before and column in row.before:
-                    differs = f"{_is_not_reset(table, row, column)} AND {is_back(table, row, apart_from=moving)}"
+                    differs = f"{_is_not_reset(table, row, column)} AND ({self._is_restored(table, row)})"
                     findings.append(make_finding(label(table, row), _column_name(table, column), differs))
         yield "CREATE TEMP TABLE undo_stamped AS SELECT * FROM undo_stays LIMIT 0;"  # fails after a rollback
         yield from record("undo_stamped", findings)
@@ -189,6 +204,8 @@ class ResultCheck:
             yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
         yield "DROP TABLE temp.undo_stays;"
         yield "DROP TABLE temp.undo_differs;"
+        if self._merges:
+            yield "DROP TABLE temp.undo_merged;"
         if self._noted or self._partial:
             yield "DROP TABLE temp.undo_written;"
 

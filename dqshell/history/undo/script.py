@@ -3,6 +3,7 @@
 The script keeps its findings in temporary tables:
 
     undo_stays    what cannot be taken back, found before anything is changed
+    undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
     undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to,
                   and in all that a partial undo changes. Each moving timestamp has versions of its own.
@@ -23,6 +24,8 @@ from ...sqltext.quoting import fold
 from .checks import Checks
 from .current_schema import CurrentTable, Present
 from .findings import THE_SCHEMA, make_finding, record, with_reason
+from .identity import may_be_another
+from .merges import Merges, is_merged
 from .parents import Check
 from .plan import TablePlan, UndoPlan
 from .result import ResultCheck
@@ -45,15 +48,16 @@ IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 class UndoScript:
     """Writes the SQL script for a plan, line by line."""
 
-    def __init__(self, plan: UndoPlan, present: Present, checks: Checks, *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, present: Present, checks: Checks, merges: Merges, *, partial: bool) -> None:
         self._plan = plan
         self._present = present
         self._checks = checks
+        self._merges = merges
         self._partial = partial
         self._doubts: list[str] = []  # findings that only say that the log cannot tell
         self._watched = {table.name for table in plan.watched}
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
-        self._result = ResultCheck(plan, partial=partial)
+        self._result = ResultCheck(plan, merges.rows, partial=partial)
 
     def lines(self) -> Iterator[str]:
         plan = self._plan
@@ -72,6 +76,7 @@ class UndoScript:
         yield "-- 1. Check that the rows have not changed since."
         yield from self._check_schema()
         yield from self._sign()
+        yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
         if self._doubts:
             yield "-- If you know that a row is still the same one, remove its line here."
@@ -134,6 +139,15 @@ class UndoScript:
         differs = f"NOT (SELECT {are_same} FROM {objects})"
         yield f"INSERT INTO undo_stays SELECT {THE_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
 
+    def _find_merged(self) -> Iterator[str]:
+        findings = []
+        for row in self._merges.rows:
+            table = self._tables[row.table]
+            findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
+        if findings:
+            yield "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
+            yield from record("undo_merged", findings)
+
     def _check_rows(self) -> Iterator[str]:
         """Yield the findings that keep rows from being taken back. They are tested before anything is changed."""
         plan = self._plan
@@ -174,6 +188,7 @@ class UndoScript:
         if not self._partial:
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._present.references)
+        may_skip = self._partial and not self._triggers_reach_others(table)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
             if row.before is None:
@@ -181,8 +196,18 @@ class UndoScript:
                 yield f"DELETE FROM {identifier(table.name)} WHERE {where};"
             elif row.after is None:
                 yield self._insert(table, row, policy, is_parent)
+            elif row in self._merges.rows and may_skip:
+                # Old and later values together may fail a CHECK. Skip that row, unless its children rely on it.
+                is_needed = is_parent and may_be_another(table, row.before, row.after)
+                yield from self._update(table, row, policy if is_needed else " OR IGNORE")
             else:
                 yield from self._update(table, row, policy)
+
+    def _triggers_reach_others(self, table: CurrentTable) -> bool:
+        """Whether an UPDATE of this table may fire a trigger that writes to another."""
+        changes = ", ".join(f"{identifier(column)} = random()" for column in table.columns)
+        by_triggers, _ = self._present.reached(f"UPDATE {identifier(table.name)} SET {changes}")
+        return bool(by_triggers - {table.name})
 
     def _conflict_policy(self, table: CurrentTable) -> str:
         """Return the OR clause that follows INSERT and UPDATE.
@@ -229,6 +254,12 @@ class UndoScript:
         condition = self._may_change(table, row)
         if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
             condition += f" AND NOT {is_back(table, row)}"
+        if merge := self._merges.rows.get(row):
+            for column in values.keys() - merge.columns:
+                stays = is_merged(table, row)
+                if row.after and column in merge.triggered:
+                    stays += f" AND NOT ({equals(table, column, row.after[column])})"
+                values[column] = f"iif({stays}, {identifier(column)}, {values[column]})"
         changed = ", ".join(f"{identifier(column)} = {value}" for column, value in values.items())
         yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {condition};"
 
@@ -245,6 +276,8 @@ class UndoScript:
                 where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
                 if column in row.kept:  # a row that somebody has put back since has a newer time than the log
                     where += f" AND EXISTS (SELECT 1 FROM undo_written WHERE what = {label(table, row)})"
+                if row in self._merges.rows:
+                    where += f" AND NOT {is_merged(table, row)}"
                 update = f"UPDATE{self._conflict_policy(table)} {identifier(table.name)}"
                 yield f"{update} SET {identifier(column)} = {expression(old)} WHERE {where};"
 

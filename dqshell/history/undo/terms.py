@@ -104,6 +104,10 @@ def without(fields: Fields | None, columns: Container[str]) -> Fields:
     return {name: value for name, value in (fields or {}).items() if name not in columns}
 
 
+def only(fields: Fields | None, columns: Container[str]) -> Fields:
+    return {name: value for name, value in (fields or {}).items() if name in columns}
+
+
 def label(table: CurrentTable, row: UndoneRow) -> str:
     """The name of a row, such as 'users 2', as an expression. It equals `label_in_trigger`."""
     values = list(key_of(table, row).values())
