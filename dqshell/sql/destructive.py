@@ -6,9 +6,11 @@ from ..driver import Session
 from ..errors import DatabaseError
 from ..output.console import Console
 from ..sqltext.extent import affected, dropped_column
+from ..sqltext.quoting import text_literal
 from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
-from ..wording import counted
+from ..wording import counted, listed
+from .cascading import tables_reached
 
 _MAX_COUNTED_ROWS = 100_000  # rows are counted only up to here, to keep it cheap
 
@@ -31,12 +33,43 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
     if target is None:
         return
     question = f"This {_effect(statement, target)} {target.name!r}"
+    reached: list[str] = []
     if target.kind == "table":
         rows = _rows_in_words(session, target)
         if not rows:
             return  # there is nothing to lose, or the statement will fail
         question += f", {rows}"
+        if statement.verb in ("DROP", "DELETE"):
+            reached, sentence = _cascade(session, target)
+            question += sentence
     console.confirm(question)
+    if console.will_ask:
+        session.foreign_keys.announced = reached
+
+
+def _cascade(session: Session, table: StatementTarget) -> tuple[list[str], str]:
+    """The tables that foreign keys change if this one is emptied, and what the question adds about them."""
+    queries = session.own_queries
+    applies = "SELECT 1 FROM pragma_foreign_keys WHERE foreign_keys"
+    try:
+        if not table.schema and "temp" in queries.schemas():  # a temporary table hides one in main
+            names = "SELECT name FROM temp.sqlite_master WHERE type = 'table'"
+            applies += f" AND {text_literal(table.name)} COLLATE NOCASE NOT IN ({names})"
+        if not (table.may_be_in_main and queries.run([applies])[0]):
+            return [], ""
+        losing, changing = tables_reached(lambda sql: queries.run([sql])[0], table.name)
+    except DatabaseError as error:
+        if not error.survives:
+            raise
+        return [], f". It was not checked whether foreign keys change other tables: {error.message}"
+    effects = [
+        f"{verb} rows of {listed([repr(name) for name in names])}"
+        for verb, names in (("deletes", losing), ("changes", changing))
+        if names
+    ]
+    if not effects:
+        return [], ""
+    return losing + changing, f". Through foreign keys, it also {', and '.join(effects)}"
 
 
 def _effect(statement: Statement, target: StatementTarget) -> str:

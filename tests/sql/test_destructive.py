@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from typing import TYPE_CHECKING
 
 import pytest
@@ -97,7 +98,9 @@ def question(sql: str, session: Session, confirm: str = "on") -> str:
     try:
         ask_about(Statement(sql), session, output)
     except Refused:
-        return said(output.environment.stderr).partition(".")[0]
+        return (
+            said(output.environment.stderr).partition("Go on?")[0].replace("\n  ", " ").replace("\n", " ").rstrip(". ")
+        )
     return ""
 
 
@@ -125,6 +128,57 @@ def test_a_column_is_dropped_without_a_question_only_in_a_script(
     Interpreter(session, output, in_script=in_script).run("ALTER TABLE users ADD b; ALTER TABLE users DROP b;")
     assert ("[y/N]" in said(output.environment.stderr)) != in_script
     assert len(session.run("PRAGMA table_info(users)").fetchall()) == columns
+
+
+LIBRARY = """
+    CREATE TABLE books(id INTEGER PRIMARY KEY, sequel REFERENCES books ON DELETE CASCADE);
+    CREATE TABLE loans(id INTEGER PRIMARY KEY, book REFERENCES BOOKS ON DELETE CASCADE,
+        renews REFERENCES loans ON DELETE CASCADE);
+    CREATE TABLE "late fees"(loan REFERENCES loans ON DELETE CASCADE);
+    CREATE TABLE deposits(loan REFERENCES loans ON DELETE CASCADE);
+    CREATE TABLE shelves(id INTEGER PRIMARY KEY, book UNIQUE REFERENCES books ON DELETE SET NULL);
+    CREATE TABLE lamps(shelf REFERENCES shelves ON DELETE CASCADE ON UPDATE CASCADE);
+    CREATE TABLE signs(book REFERENCES shelves(book) ON UPDATE CASCADE);
+    CREATE TABLE tips(book REFERENCES books ON DELETE SET DEFAULT);
+    CREATE TABLE wishes(book REFERENCES books ON DELETE CASCADE);
+    INSERT INTO books VALUES (1, 1); INSERT INTO loans VALUES (1, 1, NULL), (2, NULL, 1), (3, NULL, NULL);
+    INSERT INTO "late fees" VALUES (2); INSERT INTO deposits VALUES (3); INSERT INTO shelves VALUES (1, 1);
+    INSERT INTO lamps VALUES (1); INSERT INTO signs VALUES (1); INSERT INTO tips VALUES (1)"""
+
+
+def test_the_question_names_the_tables_that_foreign_keys_change(session: Session) -> None:
+    for sql in LIBRARY.split(";"):
+        session.run(sql)
+    tables = session.run("SELECT name FROM sqlite_master WHERE type = 'table' AND name != 'books'").fetchall()
+
+    def contents() -> dict[object, object]:
+        return {name: session.run(f'SELECT * FROM "{name}"').fetchall() for (name,) in tables}
+
+    before = contents()
+    for setting, sql in product(["OFF", "ON"], ["DELETE FROM Books", "DROP TABLE main.books"]):
+        session.run(f"PRAGMA foreign_keys={setting}")
+        session.run("BEGIN")
+        asked = question(sql, session)
+        session.run(sql)
+        changed = {name for name, rows in contents().items() if rows != before[name]}
+        assert {name for name in before if repr(name) in asked} == changed
+        session.run("ROLLBACK")
+    assert asked.endswith("deletes rows of 'late fees' and 'loans', and changes rows of 'shelves', 'signs' and 'tips'")
+
+    session.run("UPDATE loans SET renews = 2 WHERE id = 1")  # a circle
+    assert "'late fees'" in question("DELETE FROM books", session)
+    assert "loans" not in question("UPDATE books SET sequel = NULL", session)
+    session.run("CREATE TEMP TABLE books AS SELECT 1")
+    assert question("DELETE FROM books", session) == "This empties 'books', 1 row"
+
+
+@pytest.mark.parametrize("confirm", ["on", "off"])
+def test_a_cascade_is_told_once(cluster: Sandbox, database: str, confirm: str) -> None:
+    output = console("y\n", on_terminal=True)
+    output.preferences.set("confirm", confirm)
+    with Session(cluster.addresses, database, listener=output) as session:
+        Interpreter(session, output, in_script=False).run(f"{LIBRARY}; DROP TABLE books;")
+    assert said(output.environment.stderr).count("loans") == 1
 
 
 def test_it_can_be_switched_off(session: Session) -> None:

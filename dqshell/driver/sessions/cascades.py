@@ -13,7 +13,7 @@ from ...sqltext.tokens import read_tokens
 from ...wire.values import Params
 from ..node.crashes import suspecting
 
-_CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
+CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
 
 
 class Cascades:
@@ -56,19 +56,23 @@ class Cascades:
         """The other tables that refer to some rows of `table`, with an action. `rows`: SQL to follow FROM."""
         reached = set()
         for key in self._schema.foreign_keys_to(table):
-            if fold(key.table) == table or key.on_delete not in _CHANGING_ACTIONS or not key.fits_parent:
+            if fold(key.table) == table or key.on_delete not in CHANGING_ACTIONS or not key.fits_parent:
                 continue
-            referred = ", ".join(map(quoted, key.parent_columns))
-            children = f"SELECT {', '.join(map(quoted, key.columns))} FROM main.{quoted(key.table)}"
-            # The parent's columns stand on the left, so that their collation counts.
-            sql = f"SELECT 1 FROM (SELECT {referred} FROM {rows}) WHERE ({referred}) IN ({children}) LIMIT 1"
             try:
                 with suspecting("a request that prepares the statement"):
-                    if self._query(with_clause + sql, params):
+                    if self._query(with_clause + referred_row(key, rows), params):
                         reached.add(key.table)
             except ProgrammingError:  # the table is missing, or the statement is wrong; the server will say so
                 continue
         return sorted(reached)
+
+
+def referred_row(key: ForeignKey, rows: str) -> str:
+    """A query that has a result if the key refers to one of these rows of its parent. `rows`: SQL to follow FROM."""
+    referred = ", ".join(map(quoted, key.parent_columns))
+    children = f"SELECT {', '.join(map(quoted, key.columns))} FROM main.{quoted(key.table)}"
+    # The parent's columns stand on the left, so that their collation counts.
+    return f"SELECT 1 FROM (SELECT {referred} FROM {rows}) WHERE ({referred}) IN ({children}) LIMIT 1"
 
 
 def _referring_columns(keys: Sequence[ForeignKey], table: str) -> set[str]:

@@ -12,7 +12,7 @@ stay:
                             or any similar one if the script goes on to bring the table back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
 
-Any other DROP TABLE that reaches other tables gives a notice.
+Any other DROP TABLE that reaches other tables gives a notice, unless a question has named them.
 """
 
 from __future__ import annotations
@@ -69,6 +69,7 @@ class ForeignKeys:
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
         self._dropped: dict[str, list[str]] = {}  # tables that it has copied and dropped, with those that lost rows
         self.is_deferring = False  # whether PRAGMA defer_foreign_keys waits for its transaction
+        self.announced: Sequence[str] = ()  # the user has just agreed that the next statement reaches these tables
 
     def are_enforced(self, connection: Connection) -> bool:
         """Whether this connection enforces foreign keys. Raises DatabaseError."""
@@ -105,8 +106,9 @@ class ForeignKeys:
         if not is_open or statement.control == ROLLBACK_TO:
             self._dropped.clear()
         notice = ""
+        announced, self.announced = self.announced, ()
         if statement.verb == "DROP":
-            notice = self._check_drop(connection, statement, following)
+            notice = self._check_drop(connection, statement, following, announced)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(connection, statement, params)
         elif statement.verb == "ALTER":
@@ -175,7 +177,9 @@ class ForeignKeys:
     def _without_copy(self, cascades: Cascades, names: Sequence[str]) -> list[str]:
         return [name for name in names if not self._copies(cascades, fold(name))]
 
-    def _check_drop(self, connection: Connection, statement: Statement, following: Iterable[str]) -> str:
+    def _check_drop(
+        self, connection: Connection, statement: Statement, following: Iterable[str], announced: Sequence[str]
+    ) -> str:
         table = _table_in_main(statement.target)
         if not table:
             return ""
@@ -193,6 +197,8 @@ class ForeignKeys:
         _log.info("DROP TABLE reaches %d tables by foreign keys; %d of them have no copy", len(reached), len(losing))
         if losing:
             self._check_loss(table, losing, self._copies(cascades, table), following)
+        if set(reached) <= set(announced):
+            return ""
         return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
     def _check_loss(self, table: str, losing: list[str], copies: list[str], following: Iterable[str]) -> None:

@@ -1,0 +1,61 @@
+"""Find the tables that lose or change rows, directly or not, if all rows of one table are deleted."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from ..driver.sessions.cascades import CHANGING_ACTIONS, referred_row
+from ..sqltext.quoting import fold, quoted
+from ..sqltext.schema import ForeignKey, SchemaReader
+
+# Beyond this many foreign keys in a row, all rows of a table count as reached. That also ends a circle.
+_MAX_EXACT_STEPS = 4
+
+
+class _Change(NamedTuple):
+    """What happens to some rows of a table."""
+
+    table: str
+    columns: frozenset[str] = frozenset()  # the folded names of those that are set; none if the rows are deleted
+    where: str = ""
+    steps: int = 0
+
+    @property
+    def rows(self) -> str:
+        return f"main.{quoted(self.table)}{self.where}"
+
+
+def tables_reached(query: Callable[[str], Sequence[Sequence[Any]]], table: str) -> tuple[list[str], list[str]]:
+    """The other tables that lose rows, and those whose rows only change. Raises what `query` raises."""
+    keys = SchemaReader(lambda sql, _: query(sql)).foreign_keys()
+    found: set[_Change] = set()
+    waiting = deque([_Change(table)])
+    while waiting:
+        parent = waiting.popleft()
+        for key, child in _actions(keys, parent):
+            if fold(child.table) != fold(table) and child not in found and query(referred_row(key, parent.rows)):
+                found.add(child)
+                waiting.append(child)
+    losing = {change.table for change in found if not change.columns}
+    return sorted(losing), sorted({change.table for change in found} - losing)
+
+
+def _actions(keys: Sequence[ForeignKey], parent: _Change) -> Iterator[tuple[ForeignKey, _Change]]:
+    """Yield each foreign key that acts on this change, with what it does to its own table."""
+    for key in keys:
+        action = key.on_update if parent.columns else key.on_delete
+        if fold(key.parent) != fold(parent.table) or action not in CHANGING_ACTIONS or not key.fits_parent:
+            continue
+        if parent.columns and parent.columns.isdisjoint(map(fold, key.parent_columns)):
+            continue
+        deletes = action == "CASCADE" and not parent.columns
+        columns = frozenset(() if deletes else map(fold, key.columns))
+        if parent.steps == _MAX_EXACT_STEPS:
+            yield key, _Change(key.table, columns, steps=parent.steps)
+        else:
+            # The parent may ignore letter case, and it is better to name a table too many.
+            referring = ", ".join(f"{quoted(column)} COLLATE NOCASE" for column in key.columns)
+            referred = f"SELECT {', '.join(map(quoted, key.parent_columns))} FROM {parent.rows}"
+            yield key, _Change(key.table, columns, f" WHERE ({referring}) IN ({referred})", parent.steps + 1)
