@@ -47,12 +47,12 @@ def _warn(console: Console, dangers: Sequence[Danger]) -> bool:
     return asks
 
 
-def warn_of_import(console: Console, session: Session, table: str) -> None:
+def warn_of_import(console: Console, session: Session, table: str, updates: bool = False) -> None:
     """Warn before an import into Kubernetes' database, whose transactions hold the write lock. Raises Error."""
     if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
-        from ...kube.guards import LOCKS
+        from ...kube.guards import LOCKS, REWRITES
 
-        _warn(console, [LOCKS])
+        _warn(console, [REWRITES, LOCKS] if updates and fold(table) == "kine" else [LOCKS])
 
 
 class Guard:
