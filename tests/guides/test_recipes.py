@@ -62,6 +62,57 @@ def test_the_nightly_backup_prints_only_when_it_fails(fresh_cluster, tmp_path):
     assert set(folder.iterdir()) == kept
 
 
+@pytest.fixture
+def librarian(fresh_cluster, tmp_path):
+    reader = reader_of_prod(fresh_cluster(1), tmp_path)
+    books = "CREATE TABLE books(title); INSERT INTO books VALUES ('Solaris'), ('Eden'), (0.1), (x'00ff')"
+    reader.run(f'dqshell -C prod --no-readonly --yes library "{books}"')
+    return reader
+
+
+def test_the_last_seven_backups_stay_with_their_manifests(librarian, tmp_path):
+    script = block("recipes", "-mtime").replace(line("recipes", "-mtime"), line("recipes", "tail -n +8"))
+    folder = tmp_path / "var/backups/library"
+    folder.mkdir(parents=True)
+    old = [folder / f"library-2020010{day}-031700.db.gz{end}" for day in range(1, 10) for end in ("", ".json")]
+    for file in reversed(old):
+        file.touch()
+
+    librarian.install("backup-library", script.replace("backup library", "backup missing"))
+    librarian.run("backup-library", code=1)
+    assert sorted(folder.iterdir()) == old
+
+    librarian.install("backup-library", script)
+    done = librarian.run("backup-library")
+    *kept, backup, _ = sorted(folder.iterdir())
+    assert (kept, done.stdout + done.stderr) == (old[-12:], "")
+    assert within("backup", "--verify", str(backup)).code == 0
+
+
+def test_only_the_changes_since_a_backup_are_shown(librarian):
+    recipe = block("recipes", "diff then.sql")
+    librarian.run("dqshell -C prod backup library library.db.gz")
+    assert librarian.run(recipe).stdout == ""
+    librarian.run("dqshell -C prod --no-readonly library \"UPDATE books SET title = 'Fiasco' WHERE title = 'Eden'\"")
+    changes = [text for text in librarian.run(recipe, code=1).stdout.splitlines() if text[0] in "<>"]
+    assert changes == ["< INSERT INTO books VALUES('Eden');", "> INSERT INTO books VALUES('Fiasco');"]
+
+
+def test_each_migration_is_applied_once_and_as_a_whole(librarian, tmp_path):
+    librarian.install("migrate", block("recipes", "migrations/*.sql"))
+    folder = tmp_path / "migrations"
+    folder.mkdir()
+    (folder / "001 it's new.sql").write_text("PRAGMA foreign_keys=OFF; CREATE TABLE t AS SELECT 1 -- no semicolon")
+    (folder / "002.sql").write_text("BEGIN; INSERT INTO t VALUES (2); COMMIT; INSERT INTO missing VALUES (2);")
+    (folder / "003.sql").write_text("INSERT INTO t VALUES (3);")
+    look = "dqshell -C prod library 'SELECT * FROM t'"
+
+    assert librarian.run("migrate", code=1).stderr == Facts("002.sql", "missing")
+    assert librarian.run(look).stdout == "1\n"
+    (folder / "002.sql").write_text("INSERT INTO t VALUES (2);")
+    assert librarian.run(f"migrate; migrate; {look}").stdout == "1\n2\n3\n"
+
+
 def test_the_job_runs_only_on_a_leader_with_a_majority(fresh_cluster, tmp_path):
     cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
     reader = reader_of_prod(cluster, tmp_path)
