@@ -14,7 +14,8 @@ from tests.cli.program import within
 from tests.driver.simulated import CRASH, FROZEN, LEADERSHIP_LOST, NOT_LEADER
 from tests.facts import Facts
 
-PEOPLE = """CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, mail TEXT UNIQUE {0}, name NOT NULL {0}, age DEFAULT 7);
+PEOPLE = """
+    CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, mail TEXT UNIQUE {0}, name NOT NULL {0}, age DEFAULT 7);
     INSERT INTO t VALUES (1, 'a', 'Ada', 36), (2, 'b', 'Bob', 50)"""
 ADA, BOB = "1|a|Ada|36", "2|b|Bob|50"
 
@@ -61,6 +62,9 @@ def test_json_keeps_what_a_record_leaves_out(sql, load):
     sql(PEOPLE.format(""))
     assert load('{"name":"Cy"} {"id":1,"age":null} {"mail":"b","name":"Bo"}').stderr == Facts("1 new", "2 updated")
     assert sql() == ["1|a|Ada|", "2|b|Bo|50", "3||Cy|7"]
+    sql("CREATE TRIGGER fixed BEFORE UPDATE OF mail ON t BEGIN SELECT RAISE(ABORT, 'no'); END")
+    assert load('{"id":1,"age":1} {"id":2,"name":"B"}', "update", "--batch", "1").code == 0
+    assert sql() == ["1|a|Ada|1", "2|b|B|50", "3||Cy|7"]
 
 
 @pytest.mark.parametrize("clause", ["", "ON CONFLICT REPLACE", "ON CONFLICT IGNORE", "ON CONFLICT ROLLBACK"])

@@ -15,15 +15,16 @@ Only a new row gets past the trigger. So the server's count of inserted rows is 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from ...sqltext.statement import Statement
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from .batch import InsertStatement
+from .batch import DEFAULT, InsertStatement
 
 _INCOMING = "dqshell_incoming"
+_VALUE = "dqshell_value_"
 
 
 class Merge(NamedTuple):
@@ -31,7 +32,8 @@ class Merge(NamedTuple):
 
     columns  those that the rows have values for
     updated  those of them that may be set in an existing row
-    steps    the statements of the trigger, which get the values from `incoming_value`
+    steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
+             that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """
@@ -39,12 +41,12 @@ class Merge(NamedTuple):
     table: str
     columns: Sequence[str]
     updated: Sequence[str]
-    steps: Sequence[str]
+    steps: Callable[[Collection[int]], Sequence[str]]
 
 
 def incoming_value(place: int) -> str:
     """The SQL for a value of the row, after the conversion that its column makes."""
-    return f"NEW.{_INCOMING}_{place}"
+    return f"NEW.{_VALUE}{place}"
 
 
 class MergeStatement(InsertStatement):
@@ -53,25 +55,35 @@ class MergeStatement(InsertStatement):
     def __init__(self, merge: Merge, meanwhile: Callable[[], bool] | None) -> None:
         self._head = f"INSERT INTO {merge.table}({','.join(merge.columns)}) VALUES"
         super().__init__((self._head, ""), len(merge.columns), meanwhile, {})
-        self._table = merge.table
+        self._merge = merge
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
-        columns = ", ".join(f"{column} AS {_INCOMING}_{place}" for place, column in enumerate(merge.columns))
-        self._setup = f"""CREATE TEMP TABLE IF NOT EXISTS {_INCOMING} AS SELECT {columns} FROM {merge.table} LIMIT 0;
-            CREATE TEMP TRIGGER IF NOT EXISTS {_INCOMING} BEFORE INSERT ON {_INCOMING}
-            BEGIN {"; ".join(merge.steps)}; END;
-            DELETE FROM {_INCOMING}"""
+        self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
+        self._setups: dict[str, str] = {}  # by the name of the temporary table
 
     def samples(self) -> list[tuple[str, int]]:
         samples = super().samples()
         if self._assignments:
-            samples.append((f"UPDATE {self._table} SET {self._assignments}", 0))
+            samples.append((f"UPDATE {self._merge.table} SET {self._assignments}", 0))
         return samples
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        for pack in self._to_send:
+            self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
+        name = f"{_INCOMING}_{len(self._unused)}"  # other steps get another table
+        if name not in self._setups:
+            self._setups[name] = self._setup(name)
         # Each time, because the temporary objects end with their connection, and a rollback may take them back.
-        connection.exec(self._setup, reply_timeout=reply_timeout())
+        connection.exec(self._setups[name], reply_timeout=reply_timeout())
         rows = statement.sql.removeprefix(self._head)
-        super().send(connection, Statement(f"INSERT INTO {_INCOMING} VALUES{rows}"), reply_timeout)
+        super().send(connection, Statement(f"INSERT INTO {name} VALUES{rows}"), reply_timeout)
+
+    def _setup(self, name: str) -> str:
+        merge = self._merge
+        columns = ", ".join(f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns))
+        steps = "; ".join(merge.steps(self._unused))
+        return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {columns} FROM {merge.table} LIMIT 0;
+            CREATE TEMP TRIGGER IF NOT EXISTS {name} BEFORE INSERT ON {name} BEGIN {steps}; END;
+            DELETE FROM {name}"""
 
     def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:
         """An upsert that costs as much, because the next leader could not judge a trigger that it does not have."""

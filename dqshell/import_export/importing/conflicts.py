@@ -6,7 +6,7 @@ If the record has another row's value for a second key, the update violates that
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from itertools import islice, pairwise
 
@@ -97,25 +97,28 @@ class Conflicts:
         keys = self._covered_by(columns)
         if not keys:
             raise self._no_key()
-        table = self._target.sql
-        given = {name: incoming_value(place) for place, name in enumerate(columns)}
+        updated = []
+        if self._plan.updates:
+            updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
+        ask(self._target.session, "PRAGMA temp_store=MEMORY")
+        return Merge(self._target.sql, list(map(quoted, columns)), updated, partial(self._steps, columns))
+
+    def _steps(self, columns: Sequence[str], unused: Collection[int]) -> list[str]:
+        given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
         new_row = self._new_row(given)
         steps: list[str] = []
-        updated: dict[str, str] = {}
-        for key in keys:
+        for key in self._covered_by(list(given)):
             match = self._keys.match(key, new_row)
             if self._plan.form.is_json:
                 match += "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
             changes = self._changes(key, given) if self._plan.updates else {}
-            updated |= changes
             steps += self._steps_for_existing_row(match, changes)
-        names = list(map(quoted, columns))
+        names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
-        steps.append(f"INSERT{self._or_abort} INTO {table} ({', '.join(names)}) VALUES ({values})")
+        steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
         if self.has_ignoring_trigger:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
-        ask(self._target.session, "PRAGMA temp_store=MEMORY")
-        return Merge(table, names, list(map(quoted, updated)), steps)
+        return steps
 
     def _new_row(self, given: dict[str, str]) -> dict[str, str]:
         """The value of each column if the record is inserted."""

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from tests.cli.program import command
 from tests.partitions.switch import obstacle
-from tests.soak.production import failover, reboots, rolling_restart, updating_import
+from tests.soak.production import failover, reboots, rolling_restart, table_restore, updating_import
 from tests.soak.production.cluster import FAULTS, FIVE_HOSTS, HOSTS, Cluster, production_cluster
 from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, VERDICTS, Finding, User
 
@@ -70,6 +70,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev soak --production", description=__doc__)
     parser.add_argument("--failovers", type=int, default=30, metavar="N", help="kill, SIGTERM and freeze in turn (30)")
     parser.add_argument("--imports", type=int, default=6, metavar="N", help="that update rows through a failover (6)")
+    parser.add_argument("--tables", type=int, default=6, metavar="N", help="restores of one, through a failover (6)")
     parser.add_argument("--restarts", type=int, default=10, metavar="N", help="the last has a slow link (10)")
     parser.add_argument("--reboots", type=int, default=3, metavar="N", help="of each of five voters, after a drain (3)")
     parser.add_argument("--seed", type=int, default=randrange(10**6), help="fixes when each command begins")
@@ -83,8 +84,8 @@ def main() -> int:
 
     random, faults = Random(options.seed), islice(cycle(FAULTS), options.failovers)
     scenes = [partial(failover.play, fault=fault, random=random) for fault in faults]
-    for fault in islice(cycle(FAULTS), options.imports):
-        scenes.append(partial(updating_import.play, fault=fault, random=random))
+    faults = islice(cycle(FAULTS), options.imports)
+    scenes += [partial(updating_import.play, fault=fault, random=random) for fault in faults]
     scenes += [partial(rolling_restart.play, is_slow=left == 1) for left in range(options.restarts, 0, -1)]
     print(f"seed {options.seed}: {shlex.join(program)}", flush=True)
     findings: list[Finding] = []
