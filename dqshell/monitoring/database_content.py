@@ -19,6 +19,7 @@ from ..cluster.status.kept_connections import borrow
 from ..cluster.status.node import View
 from ..config import settings
 from ..driver import Connection, Network
+from ..driver.routing.database_names import names_at, which_databases
 from ..driver.routing.finding import Finding
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..system.shell_command import shell_command
@@ -63,7 +64,7 @@ def _read(
     try:
         if reason := why_not_open(database, context, view, bool(scope.database), is_needed):
             if scope.database and not is_of_application:
-                raise ConfigurationError(reason)
+                raise ConfigurationError(reason, advice=which_databases(names_at(context.target.addresses), database))
             return Membership(network.application, unchecked=reason, is_unread=True)
         opening = partial(application_members.open_for_reading, database=database)
         with borrow(network, view.leader.address, opening, scope.timeout) as (connection, _):

@@ -109,10 +109,6 @@ class Examination:
         if left_out and not self.health.problems:
             yield "not checked", ", ".join(_OPTIONAL_TESTS[text] for text in left_out)
 
-    @property
-    def one_line(self) -> str:
-        return self.line(on_terminal=False)
-
     def line(self, on_terminal: bool) -> str:
         """The state with its first problem, or else a count of the warnings and failed checks that `health` shows."""
         health = self.health

@@ -93,3 +93,10 @@ def test_a_machine_that_is_switched_off_takes_at_most_60_words():
     cluster.nodes[2].error = NotAwaited("no answer within 2.0 s")
     health = Health(cluster.view, {}, None)
     assert len(" ".join([health.summary, *map(": ".join, health.remarks())]).split()) <= 60
+
+
+def test_a_script_gets_the_answer_of_a_dry_run_only_on_request(cluster):
+    words = "-s", ",".join(cluster.addresses), "weight", "--dry-run", cluster.addresses[0], "77"
+    plain, verbose = within(*words), within(*words, "-v")
+    assert (plain.code, plain.stderr, plain.stdout) == (0, "", verbose.stdout)
+    assert "Nothing was changed. A real run would go ahead." in verbose.stderr

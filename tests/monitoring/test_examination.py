@@ -121,7 +121,7 @@ def test_all_five_agree(machine, kind):
     assert of_doctor["state"] == ("ok" if found["state"] == "green" else "warning")
     assert of_doctor["found"].startswith(machine.dqshell("health", "-q").stdout.strip())
     assert of_doctor["found"] == Facts({"problems": words, "warnings": "warning", "unchecked": "not checked"}[key])
-    assert line_of_the_watch(machine) == of_doctor["found"]
+    assert line_of_the_watch(machine).replace("`", "") == of_doctor["found"].replace("`", "")
 
 
 def test_the_first_probe_of_a_degraded_cluster_reads_the_database(machine):

@@ -141,9 +141,11 @@ def test_health_agrees_with_lxd_about_the_states_of_members(members):
 
     members.evacuate(2)
     assert members.with_status("Evacuated") == ["m2"]
-    [warning] = [line for line in members.dqshell("health").stdout.splitlines() if line.startswith("warning: m2 ")]
+    lines = members.dqshell("health").stdout.splitlines()
+    [warning] = [line for line in lines if line.startswith("warning: m2 ")]
     assert "evacuated" in warning
-    members.follow(f"{warning} --force")  # it would ask
+    [advice] = [line for line in lines if "cluster restore" in line]  # LXD 6 also takes its vote, which is a problem
+    members.follow(f"{advice} --force")  # it would ask
     assert members.with_status("Evacuated") == []
     assert "evacuated" not in members.dqshell("health").stdout
 

@@ -6,6 +6,7 @@ from ...driver import Listener, Session
 from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
 from ...driver.routing.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
+from ...driver.routing.database_names import which_databases
 from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
 from ...system import clock
 from ...system.log import Logger
@@ -38,7 +39,9 @@ def prove_write(
         with target.network.connect(leader) as connection:
             kind = identify(connection)
         if view.leader and not is_there(database, view, target.network, Policy(databases=known)):
-            listener.creates(database, allowed=False)
+            others = which_databases(known.names(view.leader.members), database)
+            advice = f"Nothing was ever created in the database {database!r}. {others}"
+            raise Refused(f"there is no database {database!r}", advice=advice)
         to_check = None if view.leader else known  # the session checks the name when it has found a leader
         with target.session(database, listener, readonly=readonly, create=False, databases=to_check) as session:
             begun = clock.monotonic()

@@ -182,7 +182,8 @@ def _for_programs(finding: Finding, may_wrap: bool = False) -> str:
 
     The step for an absent node is left out, so that monitoring does not offer its removal at every reboot.
     """
-    return _on_one_line(finding.text if finding.fact is Fact.ABSENT else str(finding), may_wrap)
+    text = _on_one_line(finding.text if finding.fact is Fact.ABSENT else str(finding), may_wrap)
+    return re.sub(r"\n *", " ", text) if finding.fact is Fact.CONFLICT else text
 
 
 def _on_one_line(text: str, may_wrap: bool = False) -> str:
@@ -293,7 +294,8 @@ def _leadership_problem(view: View, leaderless: float) -> Finding | None:
         text = f"{view.leader.address} says that it leads, but no majority of the voters agrees"
         return Finding(text, fact=Fact.NO_LEADER)
     if view.leader.role != VOTER:
-        return about(view.leader, f"leads, though it is a {view.leader.role_name}", "transfer the leadership")
+        role = f"a {view.leader.role_name}" if view.leader.role_name else "not a member"
+        return about(view.leader, f"leads, though it is {role}", "transfer the leadership")
     return None
 
 

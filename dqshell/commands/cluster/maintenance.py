@@ -24,6 +24,7 @@ from ...cluster.readiness.upgrade import Versions
 from ...cluster.status.drain_marker import DrainMarker
 from ...cluster.status.quorum import Member, Standing
 from ...driver import ROLE_NAMES, SPARE, VOTER
+from ...driver.routing.database_names import names_at, which_databases
 from ...errors import ConfigurationError, Error, Refused
 from ...system.shell_command import shell_command
 from ...wording import counted, listed
@@ -342,7 +343,8 @@ def _database_for_test_write(operator: Operator, back: Undrain, database: str | 
     if database is None or not back.may_lag:
         return None
     if not is_there(database, operator.view, operator.target.network, operator.policy):
-        raise Error(f"the cluster has no database {database!r}, or nothing in it")
+        advice = which_databases(names_at(operator.target.addresses), database)
+        raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
     if reason := why_unsafe(back.node.address, database, operator.target, operator.console):
         operator.tell(f"not checked: whether {back.node.address} has caught up; {reason}")
         return None

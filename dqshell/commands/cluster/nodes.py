@@ -222,7 +222,7 @@ def health(
     if write:
         request.write_to = database or call.database
         if not request.write_to:
-            advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}"
+            advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}\n{call.which_databases()}"
             raise ConfigurationError("--write needs a database that exists", advice=advice)
     else:
         request.application_database = database

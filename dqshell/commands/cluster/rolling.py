@@ -150,7 +150,7 @@ def _database(call: Call, operator: Operator) -> str:
         return database
     problem = f"the cluster has no database {database!r}, or nothing in it"
     if call.values["database"]:
-        raise Error(problem)
+        raise Error(problem, advice=call.which_databases(database))
     operator.console.notice(problem)
     return ""
 

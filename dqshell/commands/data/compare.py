@@ -105,7 +105,8 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
         with leader() as connection:
             databases = call.known_databases().names(connection.cluster())
     if not databases:
-        raise InterfaceError("name the database", advice=f"Run:\n  {shell_command('dqshell', 'compare', 'DATABASE')}")
+        command = shell_command("dqshell", "compare", "DATABASE")
+        raise InterfaceError("name the database", advice=f"Run:\n  {command}\n{call.which_databases()}")
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=bool(database)), may_lock=False)
     for name in databases:
         with closing(Comparison(target, name, leader, console.progress, options)) as comparison:
