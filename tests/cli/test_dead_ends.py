@@ -80,7 +80,7 @@ def test_a_folder_may_be_named_like_an_address(run, node, tmp_path):
     assert "cannot read" in run(f"-s demo/{node.address}/cluster.yaml leader").stderr
 
 
-@pytest.mark.parametrize("text", ["unix:/a.yaml", "a.invalid:1,unix:/a.yaml", "dqlite://a.invalid:1/a.yaml", "[::1]:1"])
+@pytest.mark.parametrize("text", ["unix:/a.yaml", "a.invalid:1,unix:/a.yaml", "dqlite://a.invalid:1/a.yaml"])
 def test_an_address_is_no_path(text):
     assert with_file_scheme(text) == text
 

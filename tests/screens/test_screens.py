@@ -44,7 +44,7 @@ def test_every_command_on_a_screen_is_marked():
         "hint: To see why, run dqshell\n  inspect /var/lib/shop",
         "hint: Then use microceph cluster remove m3.",
         "1. On each machine: sudo snap stop lxd",
-        "hint: Type .remove 192.0.2.13:9001 here.",
+        "hint: Type .remove 3 here.",
         "hint: Run PRAGMA foreign_keys = OFF first.",
         "hint: Run `frobnicate\n  --all` there.",
     ],

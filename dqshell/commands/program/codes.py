@@ -9,7 +9,7 @@ import click
 
 from ...errors import InterfaceError, known_codes, meanings_of
 from ...errors.server_codes import name_of
-from ...output.wrapping import on_one_line, wrapped
+from ...output.wrapping import wrapped
 from ..framework import parsing
 from ..framework.call import Call
 from ..framework.help import ALL_EXIT_CODES
@@ -45,7 +45,7 @@ def _lines(call: Call, parts: Iterable[tuple[str, str]]) -> list[str]:
     """Each text after its margin. A terminal gets it wrapped, except for a command on a line of its own."""
     lines = []
     for margin, text in parts:
-        for line in (text if call.console.on_terminal else on_one_line(text)).split("\n"):
+        for line in text.split("\n"):
             if call.console.on_terminal and line[:1].strip():
                 lines += wrapped(line, call.environment.width, margin, " " * len(margin))
             else:
@@ -73,7 +73,7 @@ def _rows(exit_codes: Iterable[int], server_codes: Iterable[int]) -> Iterator[tu
             yield code, "dqshell", None, None, ALL_EXIT_CODES[code], None, code, None
     for code in filter(name_of, server_codes):
         for kind, condition in meanings_of(code).items():
-            effects = kind.outcome.value, int(kind.exit_code), on_one_line(kind.advice) or None
+            effects = kind.outcome.value, int(kind.exit_code), kind.advice or None
             yield code, "server", name_of(code), condition or None, _summary(kind), *effects
 
 
