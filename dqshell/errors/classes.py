@@ -294,7 +294,7 @@ def how_to_find_out(
     lead = "It was not repeated. To find out whether it was applied, run:"
     steps = [command("dqshell", "health", "--write", "--", database)]
     if may_arrive and is_only_voter:
-        lead = f"It was not repeated, but may still take effect. To find out, restart {node}, and run:"
+        lead = f"It was not repeated, but may still take effect. To find out, restart {node or 'the leader'}, and run:"
     elif may_arrive and node:
         lead = "It was not repeated, but may still take effect. To find out, run:"
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))

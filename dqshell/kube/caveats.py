@@ -97,7 +97,7 @@ class Caveats:
                 self._concerned[_NEW_ADDRESS].append(name)
         for ingress in records(service, "status", "loadBalancer", "ingress"):
             outside = ingress.get("ip") or ingress.get("hostname")
-            if outside != dig(service, "spec", "loadBalancerIP"):
+            if outside and outside != dig(service, "spec", "loadBalancerIP"):
                 self._concerned[_BALANCED].append(f"{name} ({outside})")
 
     def note_manifest(self, key: ObjectKey, text: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import stat
 from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -359,6 +360,8 @@ class Console(Listener):
         self._log_line("\n".join(explain(error, place)))
         wraps = self.environment.stderr_is_terminal and not self.environment.is_dumb
         text = "\n".join(explain(error, place, self.environment.width, wraps))
+        if not self.environment.stderr_is_terminal:  # a log keeps "hint: Type:" and its command on one line
+            text = re.sub(r"(?m)^(hint: \w+:)\n ", r"\1", text)
         try:
             if self._verbosity.as_json:
                 text = explain_as_json(error, place)

@@ -115,10 +115,10 @@ def _needs_statement(error: Error, place: Place | None) -> bool:
 def _how_to_resume(error: Error, place: Place) -> str:
     if error.outcome is Outcome.UNKNOWN:
         return (
-            f"To resume, run the same input with --resume-from {place.number + 1} if it was applied, "
-            f"or with --resume-from {place.resume} if it was not."
+            f"To resume, run the same input with `--resume-from {place.number + 1}` if it was applied, "
+            f"or with `--resume-from {place.resume}` if it was not."
         )
-    return f"To resume there, run the same input with --resume-from {place.resume}."
+    return f"To resume there, run the same input with `--resume-from {place.resume}`."
 
 
 def json_line(fields: Mapping[str, object]) -> str:

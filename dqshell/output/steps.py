@@ -11,8 +11,8 @@ from .wrapping import wrapped
 
 def step_lines(done: str, steps: Sequence[NextStep], console: Console) -> Iterator[str]:
     """Say what was done, and number the steps. Each has one line, unless the `console` is a terminal."""
-    yield f"{done}; now do this:"
-    width = console.environment.width
+    heading, width = f"{done}; now do this:", console.environment.width
+    yield from wrapped(heading, width, further="  ") if console.on_terminal else [heading]
     for number, step in enumerate(steps, 1):
         label = f"{number}. "
         indent = " " * len(label)

@@ -173,7 +173,7 @@ def test_the_truststore_is_held_against_the_table(tmp_path):
     application = applications.by_name("microovn").here({"DQSHELL_ROOT": str(tmp_path)})
     lacks, extra = map(str, judge(View(nodes), Membership(application, members=members)).problems)
     assert lacks.startswith("truststore on this machine lacks the member m2")
-    assert re.match("truststore on this machine lists old .*snap restart microovn.daemon$", extra)
+    assert re.match("truststore on this machine lists old .*\n  snap restart microovn.daemon$", extra)
 
 
 @pytest.fixture

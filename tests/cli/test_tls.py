@@ -91,7 +91,7 @@ def test_a_refusal_ends_with_three_and_names_both_certificates(pair: Pair, serve
     assert done.stdout == ""
     assert done.stderr == Facts("rejected our certificate", "unknown ca")
     assert "Ours is CN=stranger, names: dqshell-sandbox, valid 2020-01-01 to 2100-01-01, SHA-256 " in done.stderr
-    assert f"({stranger.cert}).\n  The node's own is CN=dqshell-sandbox" in done.stderr
+    assert f"({stranger.cert}).\nThe node's own is CN=dqshell-sandbox" in done.stderr
 
 
 def test_without_a_certificate_the_way_is_shown(servers: str) -> None:

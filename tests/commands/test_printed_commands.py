@@ -38,6 +38,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
     "applications/lxd.py": "steps_for_lost",  # `recover` says where its steps are run
+    "applications/juju.py": "steps_for_lost",  # a constant names the machine
     "recovery/placing.py": "",  # the lines of scripts, which get sudo as a whole
     "recovery/recovery_steps.py": "next_steps",
     "recovery/new_machine.py": "steps",  # the step before them leads to that machine
@@ -49,6 +50,8 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
 NO_COMMANDS = {
     "cluster/maintenance/rolling/restart.py": ["process {pid}"],
     "cluster/status/absences.py": ["{with_command}"],
+    "commands/framework/unknown_words.py": ["Did you mean"],  # at the beginning of a hint, it fits any terminal
+    "commands/sql/run.py": ["Did you mean"],
     "commands/sql/resuming.py": ["the shell command at"],
     "monitoring/local_node.py": ["{cure} {restart}", "{_restart_command("],  # whole sentences
     "monitoring/metrics.py": ["Whether dqshell health"],

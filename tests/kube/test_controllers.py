@@ -503,3 +503,12 @@ def test_an_interrupt_while_it_waits_says_what_was_written(live, while_it_waits)
     done = live.kube("delete", "pvc", "data-db-0", "-n", "shop", "-y", code=130)
     assert "set 1 volume to Retain, deleted 1 object" in " ".join(done.stderr.split())
     assert "kubectl patch pv disk" in done.stdout
+
+
+@pytest.mark.parametrize(("sound", "answer"), [([DB], "do only a part"), ([], "fail")])
+def test_a_dry_run_says_that_a_damaged_backup_is_not_restored_in_full(live, file, sound, answer):
+    live.put(SHOP)
+    file.put(SHOP, *sound)
+    file.write("/registry/configmaps/shop/broken", b"k8s\0\xff")
+    done = live.kube("restore", file.path, "--dry-run", "-v", code=1)
+    assert f"Nothing was changed. A real run would {answer}" in done.stderr

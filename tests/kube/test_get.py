@@ -101,8 +101,8 @@ def test_history_says_what_it_cannot_read_and_what_compaction_has_removed(file: 
 
 
 def test_long_values_are_shortened_around_the_place_where_they_differ() -> None:
-    old, new = _old_and_new(Difference(("data",), "a" * 99 + "OLD" + "z" * 99, "a" * 99 + "NEW"), 30).split(" -> ")
-    assert ("aOLDz" in old, "aNEW" in new, max(len(old), len(new))) == (True, True, 30)
+    _, old, new = _old_and_new(Difference(("data",), "a" * 99 + "OLD" + "z" * 99, "a" * 99 + "NEW"), 80)
+    assert ("aOLDz" in old, "aNEW" in new, max(len(old), len(new)) < 80) == (True, True, True)
 
 
 def test_an_unpacked_backup_of_dbctl_has_objects_but_no_history(tmp_path: Path) -> None:

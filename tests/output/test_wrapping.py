@@ -17,7 +17,8 @@ def test_a_marked_command_stays_whole_and_the_rest_fits(command, form):
     text = 'hint: There is a stray "`" in it. To go on, run' + form.format(command)
     for width in WIDTHS:
         shown = between_words(text, width)
-        assert command in shown and shown.split() == text.split()
+        assert command in shown
+        assert shown.split() == text.split()
         assert all(len(line) < width for line in shown.splitlines() if command not in line)
 
 

@@ -273,8 +273,8 @@ def test_a_mount_point_is_recovered_and_undone_as_advised(lxd: Machine, tmp_path
     lay_out(node.data, layout, tmp_path / "disk")
     before = contents(node.data)
     recover = "recover", "--yes", "--keep", ONE
-    rehearsal = node.run(*recover, "--dry-run", node.data)
-    assert (rehearsal.code, rehearsal.stderr) == (0, Facts("would be refused", "mount point"))
+    rehearsal = node.run(*recover, "--dry-run", "-v", node.data)
+    assert (rehearsal.code, rehearsal.stderr) == (0, Facts("A real run would be refused", "mount point"))
     refused = node.run(*recover, node.data)
     assert (refused.code, refused.stderr) == (7, Facts("mount point"))
     there, back = commands(refused.stderr)

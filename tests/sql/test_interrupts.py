@@ -87,7 +87,7 @@ def test_an_interrupt_among_what_is_passed_over_changes_nothing_about_where_to_g
         shell.run("SELECT 1;\nPRAGMA foreign_keys=OFF;\nINSERT INTO t VALUES (1);\nINSERT INTO t VALUES (2);\n")
     errors = shell.errors
     assert "line 2: interrupted" in errors
-    assert "--resume-from 4." in errors
+    assert "`--resume-from 4`" in errors
 
 
 def test_behind_an_import_that_was_interrupted_a_script_goes_on_after_the_rest_of_that(

@@ -83,7 +83,7 @@ def files(home):
 
 
 def follow(advice):
-    words = shlex.split(advice.partition("run:\n  ")[2].splitlines()[0].removeprefix("sudo "))
+    words = shlex.split(advice.partition("run:")[2].lstrip().splitlines()[0].removeprefix("sudo "))
     assert words[-1].startswith(os.environ["HOME"])
     subprocess.run(words, check=True)
 

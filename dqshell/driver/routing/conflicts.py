@@ -25,7 +25,7 @@ def conflict(text: str, first: str = "") -> Finding:
     inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
     step = (
         f"{first} Start nothing. First copy the data directory of every node to one machine, and "
-        f"compare the copies there:\n  {inspect}\n  {HOW_TO_CHOOSE}"
+        f"compare the copies there:\n  {inspect}\n{HOW_TO_CHOOSE}"
     )
     return Finding(text, step.lstrip(), fact=Fact.CONFLICT)
 

@@ -81,7 +81,8 @@ def failed_search(
     elif outage.is_majority(present):
         tally = f"{present} of {voters} voters answered: a majority, which has not elected a leader yet"
     else:
-        tally = f"{voters - present} of {voters} voters unreachable: no majority"
+        some_answer = set(outage.strangers) & set(outage.voters) or outage.absent(outage.voters).unusable
+        tally = f"{voters - present} of {voters} voters {'not online' if some_answer else 'unreachable'}: no majority"
     return NoLeader(f"{headline}: {tally}", report, advice_without_leader(outage))
 
 

@@ -90,7 +90,7 @@ def test_microcluster_does_not_say_that_it_has_another_address(shared: Pair) -> 
     refusal = answer("403 Forbidden", '{"error": "not authorized"}')
     with listener(over_tls(shared, server(refusal))) as address, pytest.raises(NodeUnreachable) as caught:
         leader_through(address, Tls(*shared), "microcluster")
-    assert f"--via OWN_ADDRESS={address}" in caught.value.advice.splitlines()[0]
+    assert f"--via OWN_ADDRESS={address}" in caught.value.advice.splitlines()[1]
 
 
 def test_what_comes_right_behind_the_upgrade_is_not_lost(shared: Pair) -> None:
