@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import groupby
+from itertools import chain, groupby
 from operator import attrgetter
 from time import strftime
 
@@ -15,14 +15,18 @@ from ..render.values import blob_literal, cell_width, real_text, sanitize
 from ..sqltext.quoting import text_literal
 from ..system.interrupts import raise_if_interrupted
 from ..wording import listed
-from .changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
+from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, UPDATE, Change, Fields, Key, changed_columns
 from .history import MEMBERS, HistoryEntry
 from .reach import shown_time
 
 _MAX_VALUE_CHARACTERS = 60  # characters of a value on a terminal
 _MAX_NAMED_KEYS = 10  # of rows that may have changed
+_MAX_LISTED_ROWS = 20  # on a terminal, for one kind of change in one table and entry
+_EXAMPLE_ROWS = 3  # of more than those
 _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
+
+Bulk = Mapping[tuple[str, str], Sequence[Change]]  # by the kind of change and the table
 
 
 def masked(change: Change, application: Application) -> Change:
@@ -66,15 +70,25 @@ def _with_masks(row: Fields | None, masks: Mapping[str, str]) -> Fields | None:
     return {**row, **masked_values}
 
 
-def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> Iterator[str]:
-    """Yield a line for each changed row, with the entry and the time. With a `width`, long lines are wrapped."""
+def bulk_changes(changes: Iterable[Change]) -> Bulk:
+    """The changes that are too many for a person to read."""
+    groups: dict[tuple[str, str], list[Change]] = {}
+    for change in changes:
+        if change.change in (INSERT, UPDATE, DELETE):
+            groups.setdefault((change.change, change.table), []).append(change)
+    return {subject: group for subject, group in groups.items() if len(group) > _MAX_LISTED_ROWS}
+
+
+def step_lines(step: HistoryEntry, with_database: bool, width: int | None, bulk: Bulk) -> Iterator[str]:
+    """Yield a line for each changed row, with its entry and time, but sum up the `bulk`. A `width` wraps lines."""
     time = shown_time(step.time)
     longest = None
     if width is not None:  # a terminal is narrow
         time = time.removeprefix(strftime("%Y-%m-%d "))
         longest = _MAX_VALUE_CHARACTERS
     prefix = f"{step.database}." if with_database and step.database else ""
-    for first, *parts in _line_parts(step.changes, prefix, longest):
+    single = (change for change in step.changes if (change.change, change.table) not in bulk)
+    for first, *parts in chain(_line_parts(single, prefix, longest), _summary_parts(bulk, prefix)):
         parts.insert(0, f"{step.event.index}  ~{time}  {first}")
         if width is None:
             yield " ".join(parts)
@@ -120,6 +134,16 @@ def _line_parts(changes: Iterable[Change], prefix: str, longest: int | None) -> 
             raise_if_interrupted()
             parts = _change_parts(change, subject, prefix, longest)
             yield list(map(sanitize, parts))  # names can contain control characters, too
+
+
+def _summary_parts(bulk: Bulk, prefix: str) -> Iterator[list[str]]:
+    for (kind, table), group in bulk.items():
+        summary = f"{kind} {prefix}{table}: {len(group):,} rows"
+        if kind == UPDATE:
+            columns = {name for change in group for name in changed_columns(change.before or {}, change.after or {})}
+            summary += f" ({', '.join(sorted(columns))})"
+        yield sanitize(f"{summary}, such as:").split(" ")
+        yield from _line_parts(group[:_EXAMPLE_ROWS], prefix, _MAX_VALUE_CHARACTERS)
 
 
 def _change_parts(change: Change, subject: str, prefix: str, longest: int | None) -> list[str]:

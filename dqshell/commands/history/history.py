@@ -16,7 +16,7 @@ from ...config.schema import number
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...history.changes import UNKNOWN, UNREADABLE
 from ...history.history import HistoryEntry
-from ...history.lines import masked, step_lines
+from ...history.lines import bulk_changes, masked, step_lines
 from ...history.log import Log, open_rest
 from ...history.reach import reach_of
 from ...history.selection import HiddenEntries, Selection, application_of, tables_at_end
@@ -101,8 +101,8 @@ def history(
     Each transaction is one numbered entry of the log. The log records neither who wrote an entry nor when, so times are
     estimates, marked with "~".
 
-    On a terminal, the passwords and keys that an application is known to store are masked. Output to a file or a pipe
-    is never masked.
+    On a terminal, the passwords and keys that an application is known to store are masked, and a change of many
+    rows is summed up. Output to a file or a pipe is complete, and never masked.
     """
     if directory is None:
         directory = call.data_directories()[0]
@@ -179,7 +179,7 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
             names.update(*tables_at_end(end, database))
     if fold(table).startswith("sqlite_"):
         console.tell("warning", f"the rows of {table} are not listed", shown=True)
-        console.tell("hint", "--only schema lists changed definitions.", shown=True)
+        console.tell("hint", "`--only schema` lists changed definitions.", shown=True)
     elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
         bare_name = fold(table).rpartition(".")[2]  # the list shows DATABASE.TABLE, which may have been copied
@@ -202,7 +202,7 @@ def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
         console.notice(f"{_name_entries(left_out.unknown)} may match, too, but the node no longer has the old values")
     if near := left_out.near:
         options = f"--since {near[0]} --until {near[-1]}"
-        console.notice(f"times are estimates, so {_name_entries(near)} may be in this period, too; see {options}")
+        console.notice(f"times are estimates, so {_name_entries(near)} may be in this period, too; see `{options}`")
 
 
 def _name_entries(indexes: Sequence[int]) -> str:
@@ -298,7 +298,9 @@ class _Caveats:
         self._tell_unreadable(console)
         if lost:
             console.warning(f"lost because of damage: {', and '.join(lost)}")
-            console.tell("hint", shell_command("dqshell", "inspect", directory), shown=True)
+            console.tell(
+                "hint", f"To see the damage, run:\n  {shell_command('dqshell', 'inspect', directory)}", shown=True
+            )
         if lost or self._unreadable:
             return ExitCode.FAILED
         return ExitCode.OK
@@ -325,20 +327,24 @@ def _why_it_begins(log: Log) -> str:
     """Why an undamaged log has no earlier entries."""
     if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
         first, last = gap
-        return f"there is a gap before entry {last + 1}; --until {first - 1} shows what was before it"
+        return f"there is a gap before entry {last + 1}; `--until {first - 1}` shows what was before it"
     return f"the log begins with entry {log.first}: earlier changes were removed"
 
 
 def _show_lines(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
     width = console.environment.width if console.is_for_a_person else None
-    has_shown_rows = False
+    has_shown_rows = has_summed_up = False
     for step in steps:
-        for line in step_lines(step, with_database, width):
+        bulk = bulk_changes(step.changes) if console.is_for_a_person else {}
+        has_summed_up |= bool(bulk)
+        for line in step_lines(step, with_database, width, bulk):
             console.line(line)
         console.shown()
         if step.database and not has_shown_rows:  # the next transaction may be far away
             console.flush()
             has_shown_rows = True
+    if has_summed_up:
+        console.tell("hint", "To see all rows, and any secrets in them, add `| less` to this command.", shown=True)
 
 
 def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:
