@@ -24,7 +24,7 @@ def warn_of_copies(statement: Statement, session: Session, console: Console) -> 
             effect = "ends auto_vacuum and the danger" if shape.auto_vacuum else "ends the danger"
             message = (
                 f"a node may now crash if another program dumps {session.database!r}; dqshell's backup is safe. "
-                f"This shell command {effect} on each node that has received it:\n"
+                f"This shell command {effect} on each node that has received it, but adds 4.2 MB of free pages:\n"
                 f"  {shape.curing_command(session.database)}"
             )
             console.tell("warning", message, shown=True)

@@ -12,6 +12,8 @@ from ...backups.backup import back_up
 from ...backups.dump import CopyOptions, NotSafe, dump
 from ...cluster.status.target import Target
 from ...driver import Session
+from ...driver.quirks.releases import CRASHES_ON_DUMP
+from ...driver.quirks.shrinking import CHECKPOINT_PAGES
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
 from ...recovery.page_file import open_database
@@ -35,6 +37,12 @@ def show_size(session: Session, console: Console) -> None:
     sizes = measure(ask) if can_measure(ask) else _measure_copy(session, console, pages, free)
     console.progress("")
     _show_sizes(console, sizes)
+    would_be_small = sizes.pages - sizes.gain < CHECKPOINT_PAGES <= sizes.pages
+    if would_be_small and console.is_for_a_person and session.kind.may(CRASHES_ON_DUMP):
+        console.notice(
+            "after a VACUUM, a node may crash if another program dumps this database. "
+            "To end that danger takes 4.2 MB of free pages again"
+        )
 
 
 def _show_sizes(console: Console, sizes: Sizes) -> None:
