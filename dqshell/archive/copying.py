@@ -351,7 +351,7 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
             store.remove_after(agreed)
     except Damaged as error:
         verify = shell_command("dqshell", "archive", "--verify", "--", store.path)
-        raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run: {verify}") from None
+        raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run:\n  {verify}") from None
     _log.info("removed the uncommitted entries %d to %d from the archive", agreed + 1, last)
     copied.notes.append(f"removed {entries(agreed + 1, last)} from the archive: never committed by the cluster")
     return True

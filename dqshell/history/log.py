@@ -232,7 +232,7 @@ class Log:
         """Raise InterfaceError, whose message begins with `context`, if a needed snapshot turned out to be damaged."""
         for finding in self.damage:
             if finding.file.startswith("snapshot"):
-                advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', self.place.shown)}"
+                advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', self.place.shown)}"
                 if isinstance(self.files, PackedFolder):
                     advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
                 raise InterfaceError(f"{context}: {finding.file}: {finding.what}", advice=advice)

@@ -96,7 +96,7 @@ class Amendment:
             raise Refused(f"a node is still running: {why}", advice="Stop all nodes first.")
         if directory.damage or directory.last.index != self._log.last:
             reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
-            advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', place.shown)}"
+            advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', place.shown)}"
             raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
         check(Home(place.path, place.shown, directory, owner_of(place.files), 0))
         log = recover_log(directory, members, encode_frames(self._database, self.pages))

@@ -58,7 +58,7 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
             if log.loss and index == log.last:
                 raise ProgrammingError(
                     f"the log in {log.place.shown} is damaged, and has no database {database!r} up to entry {index}",
-                    advice=f"To see the damage, run: {shell_command('dqshell', 'inspect', log.place.shown)}",
+                    advice=f"To see the damage, run:\n  {shell_command('dqshell', 'inspect', log.place.shown)}",
                 )
             known = ", ".join(log.databases()) or "none"
             raise ProgrammingError(

@@ -416,10 +416,10 @@ def warning_if_later(log: Log, database: str, index: int, time: float, certain: 
     elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
         advice = f"Entry {certain} is the last that is certainly earlier, but the history of {database} begins later."
     else:
-        advice = f"For the last entry that is certainly earlier, use --at {certain}"
+        advice = f"For the last entry that is certainly earlier, use `--at {certain}`"
     return (
         f"entry {index} may be later than the time that you gave, because its time is only an estimate.\n{advice}\n"
-        f"To choose an entry by its changes, run: {shell_command('dqshell', 'history', '--', database)}"
+        f"To choose an entry by its changes, run:\n  {shell_command('dqshell', 'history', '--', database)}"
     )
 
 

@@ -13,6 +13,7 @@ from ..commands.framework.call import Quit
 from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
+from ..driver.routing.database_names import which_databases
 from ..errors import Cancelled, ExitCode, InterfaceError
 from ..system.deadline import Deadline
 from ..system.interrupts import note
@@ -156,15 +157,14 @@ class Prompt:
             console.prompt_color = console.preferences.colour_at(self._interpreter.session.addresses)
 
     def _explain_missing_database(self) -> None:
-        message = "no database was chosen. Open one with .use DATABASE; .nodes and .health work without one"
+        message = "no database was chosen. Open one with `.use DATABASE`; .nodes and .health work without one"
         view = self._console.view
         members = []
         if view is not None and view.authority is not None:
             members = view.authority.members
         databases = self._interpreter.session.databases
-        if databases is not None and (names := databases.names(members)):
-            message += f"; known here: {', '.join(names)}"
-        self._console.notice(message)
+        names = databases.names(members) if databases else []
+        self._console.notice(f"{message}. {which_databases(names, most=None)}")
 
     def _may_leave(self) -> bool:
         """Returns False if the user stays."""
@@ -259,7 +259,7 @@ class Prompt:
 
     def _refuse_cut_line(self) -> None:
         reason = f"the terminal has cut off a line after {MAX_LINE_BYTES} bytes, so the input was not run"
-        self._runner.refuse(InterfaceError(reason, advice="Put it into a file, and run that with .read FILE."))
+        self._runner.refuse(InterfaceError(reason, advice="Put it into a file, and run that with `.read FILE`."))
         self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
 
     def _stop_paste(self) -> None:

@@ -125,11 +125,12 @@ def _problems(view: View, cut_off: Sequence[Node], room: int) -> list[str]:
     name = _address_shortener(view)
     unreached = view.unreached_leader  # it is already named
     silent = [node for node in view.nodes if not node.is_online and node is not unreached]
-    texts = [f"{safe(name(node))} {_role(node)}does not answer" for node in silent]
+    texts = [f"{safe(name(node))} {_role(node)}{node.absence}" for node in silent]
     texts += [f"{safe(name(node))} voter is cut off" for node in cut_off]
     if not texts or sum(len(f"│ {text} ") for text in texts) < room:
         return texts
-    verb = "work" if cut_off else "answer"
+    some_answer = cut_off or view.absent(silent).unusable or any(node.is_replaced for node in silent)
+    verb = "work" if some_answer else "answer"
     return [f"{len(texts)} of {len(view.nodes)} nodes {plural(len(texts), 'does', 'do')} not {verb}"]
 
 

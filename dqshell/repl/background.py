@@ -15,6 +15,7 @@ from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
 from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
+from ..output.wrapping import wrapped
 from ..sql.executor import outdated
 from ..system import clock
 from ..system.deadline import Deadline
@@ -36,7 +37,9 @@ class Background:
     def __init__(self, interpreter: Interpreter) -> None:
         assert isinstance(interpreter.console, PromptConsole)
         self.console = interpreter.console
-        self.keeper = SessionKeeper(lambda: interpreter.session, self.console.announce)
+        self.keeper = SessionKeeper(
+            lambda: interpreter.session, self.console.announce, lambda: self.console.environment.width
+        )
         self.catalog = SchemaNames()
         self.interpreter = interpreter
         self._names_from: object = None  # the connection on which the catalog was read
@@ -114,8 +117,11 @@ class SessionKeeper:
     The background calls `check_connection`. The foreground uses the session inside `using`.
     """
 
-    def __init__(self, session: Callable[[], Session], announce: Callable[[str], object]) -> None:
+    def __init__(
+        self, session: Callable[[], Session], announce: Callable[[str], object], width: Callable[[], int] = lambda: 80
+    ) -> None:
         self._session = session
+        self._width = width  # of the terminal
         self._announce = announce
         self._lock = Lock()
         self._last_problem = ""  # the last one that was reported
@@ -220,7 +226,8 @@ class SessionKeeper:
             problem = view.no_members if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 problem = unreached.message
-            lines = [f"  {node.address}: {node.error or node.said}" for node in view.nodes]
+            texts = [f"{node.address}: {node.error or node.said}" for node in view.nodes]
+            lines = [line for text in texts for line in wrapped(text, self._width(), "  ", "    ")]
             self._announce_outage("\n".join([f"notice: {problem}", *lines, f"hint: {_KEEPS_TRYING}"]))
             session.take_cause()  # the lines have it
 

@@ -32,8 +32,6 @@ if TYPE_CHECKING:
 # Modes for people. Output in other modes is often copied, or read by programs.
 _MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertical"))
 
-# A step of errors.how_to_find_out. As a dot-command, it needs no options to reach the session's cluster and database.
-_STEP = re.compile(r"^  (?:sudo .*?)?dqshell\S* (transfer --away-from \S+|health --write)(?: .*)?$", re.MULTILINE)
 # Blanks beyond ASCII, which are letters to SQLite.
 _INVISIBLE = re.compile("[\\xa0\\u2000-\\u200f\\u2028\\u2029\\u202f\\u2060\\u3000]")
 
@@ -156,7 +154,6 @@ class PromptConsole(Console):
             # What was sent before this message belongs to the paste that it stops. What comes later is a reply to it,
             # and so is all that follows a Ctrl-C, at which the terminal has dropped the earlier input.
             self.environment.keyboard.collect(patiently=True)
-        error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
         if isinstance(error, ProgrammingError) and not error.advice and _INVISIBLE.search(error.reason):
             error = error.amended(advice=INVISIBLE)
         if isinstance(error, Interrupted) and error.may_still_run and self._session is not None:
@@ -283,7 +280,8 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -
             time += f", {latency:.1f} ms of it network"
     if done.went_on:  # the time is only that until the first rows
         time = f"the first after {time}"
-    return f"{_effect_in_words(done, in_transaction)} ({time}, {done.node})"
+    where = f", {done.node}" if done.node else ""  # no node is needed to end a lost transaction
+    return f"{_effect_in_words(done, in_transaction)} ({time}{where})"
 
 
 def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:

@@ -30,7 +30,7 @@ _CHILDREN = """SELECT t.name FROM sqlite_master AS t, pragma_foreign_key_list(t.
     WHERE t.type = 'table' AND t.rootpage AND k."table" = ? COLLATE NOCASE"""
 _ENFORCED = (
     "dqlite enforces foreign keys, and sqlite3 does not. To load a dump, put this line at its top, before BEGIN:\n"
-    "PRAGMA foreign_keys=OFF;"
+    "  PRAGMA foreign_keys=OFF;"
 )
 _NOT_FOR_ANYBODY = (
     "No privilege is missing. dqlite allows nobody to use other files, or to change how a database is stored."
@@ -38,7 +38,7 @@ _NOT_FOR_ANYBODY = (
 # For the habits of other databases, by the server's text in lower case.
 _ADVICE_BY_ERROR = {
     'near "ilike": syntax error': "SQLite has no ILIKE. Its LIKE ignores the case of ASCII letters.",
-    'unrecognized token: ":"': "SQLite has no :: for types. Write CAST(VALUE AS TYPE).",
+    'unrecognized token: ":"': "SQLite has no :: for types. Write `CAST(VALUE AS TYPE)`.",
     "no such function: now": "Write datetime('now'), which is in UTC.",
     'near "database": syntax error': "dqlite cannot drop a database, and creates one with its first CREATE TABLE.",
     "no such table: information_schema.tables": "Use .tables, or query sqlite_master.",
@@ -141,8 +141,6 @@ def for_a_script(error: Error, how_to_go_on: str) -> Error:
     """
     if error.asks_for_rollback:  # which only a user at the prompt can type
         error = error.amended(advice=RUN_AGAIN)
-    if how_to_go_on:
-        # It continues the advice on how to finish a dot-command. Other advice may end with a command to copy.
-        separator = " " if error.stays else "\n  "
-        error = error.amended(advice=f"{error.advice}{separator}{how_to_go_on}".lstrip())
+    if how_to_go_on:  # on a line of its own, because the advice may end with a command
+        error = error.amended(advice=f"{error.advice}\n{how_to_go_on}".lstrip())
     return error

@@ -125,7 +125,7 @@ class Failures:
             # A dot-command that is partly done must be finished first. Its error says how.
             if obstacle := self._resuming.obstacle(position.following):
                 return place, f"The input cannot be resumed behind it: {obstacle}."
-            return place, f"Then run the rest with --resume-from {position.following}."
+            return place, f"Then run the rest with `--resume-from {position.following}`."
         if place is None or not is_resumable:
             return place, ""
         return self._with_way_on(error, place, position.is_done)
@@ -215,4 +215,4 @@ class Failures:
 def _way_on(first: int, obstacle: str) -> str:
     if obstacle:
         return f"the input cannot be resumed: {obstacle}."
-    return f"run the same input with --resume-from {first}."
+    return f"run the same input with `--resume-from {first}`."

@@ -129,7 +129,7 @@ def _foreign_script_error(application: str, line: int, is_first: bool) -> Unread
 def _how_to_import(application: str) -> str:
     export, arguments = _ADVICE[application]
     command = shell_command("dqshell", "import", *arguments.split())
-    return f"Create the tables manually, export their rows ({export}), and run: {command}"
+    return f"Create the tables manually, export their rows (`{export}`), and run:\n  {command}"
 
 
 def _application_with_signs(signs: dict[str, str], text: str) -> str:

@@ -137,7 +137,7 @@ class Parameters:
         if first[0] == "?" or not first[1:].isdecimal():
             first = first.lstrip(_SIGNS)
         option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
-        return NoValue(message, statement=sql, advice=f"Use {option}, or .parameter set.")
+        return NoValue(message, statement=sql, advice=f"Use `{option}`, or `.parameter set`.")
 
 
 def _is_plain_word(text: str, name: str) -> bool:

@@ -245,7 +245,9 @@ def test_an_unknown_outcome_gets_only_the_number_that_is_exact(job):
     script = ".output a\nSELECT 1;\nBEGIN;\nSELECT 2;\nINSERT INTO t VALUES (1);\nCOMMIT;\nSELECT 3;\n"
     error = job.stop(script, at="COMMIT", fault=LEADERSHIP_LOST.but(runs=True))
     assert (error["outcome"], error["resume_from"]) == ("unknown", None)
-    assert error["advice"] == Facts("was applied, run the same input with --resume-from 7", "was not, the input cannot")
+    assert error["advice"] == Facts(
+        "was applied, run the same input with `--resume-from 7`", "was not, the input cannot"
+    )
     assert (job.run("--resume-from", "3").code, job.run("--resume-from", "7").code) == (7, 0)
     assert Path("a").read_text() == "1\n2\n3\n"
 

@@ -13,7 +13,7 @@ from dqshell.driver import Limits, Session
 from dqshell.errors import ConnectionLost, NoLeader, how_to_find_out
 from dqshell.repl.background import SessionKeeper
 from dqshell.repl.console import PromptConsole
-from dqshell.system.shell_command import shell_command
+from dqshell.system.shell_command import GIVEN, shell_command
 from tests.driver.nodes import leader_of, wait_until
 from tests.driver.proxy import Cut, Proxy, through
 from tests.facts import Facts
@@ -59,7 +59,7 @@ def messages(script: Shell) -> list[str]:
     script.run("ROLLBACK;" if script.interpreter.session.transaction.is_lost else "")
     script.interpreter.session.connect()
     script.interpreter.finish()
-    return [line for line in script.errors.splitlines() if not line.startswith((" ", "hint:"))]
+    return [line for line in script.errors.splitlines() if not line.startswith((" ", "hint:", "Once that test write"))]
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,9 @@ def test_a_transaction_that_is_lost_at_the_prompt_gets_one_message(script: Shell
     assert script.errors == f"notice: reconnected to {node}\n"
 
 
-def test_the_prompt_gives_the_steps_after_an_unknown_outcome_as_dot_commands() -> None:
+def test_the_prompt_gives_the_steps_after_an_unknown_outcome_as_dot_commands(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(GIVEN, "at_prompt", lambda: True)
+    monkeypatch.setattr(GIVEN, "values", {"opened": "my db"})
     output = console(kind=PromptConsole)
     advice = how_to_find_out(shell_command, may_arrive=True, database="my db", node="n1.invalid:1")
     output.error(ConnectionLost(CAUSE, statement="COMMIT", advice=advice))

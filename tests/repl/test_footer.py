@@ -56,3 +56,9 @@ def test_where_rows_went_on_coming_the_time_is_that_of_the_first() -> None:
 
 def test_a_long_time_is_in_seconds() -> None:
     assert footer(done("SELECT 1", rows=1, seconds=2.5), False, 8.0) == "1 row (2.50 s, h.invalid:1)"
+
+
+def test_a_rollback_that_no_node_has_got_names_none() -> None:
+    rollback = done("ROLLBACK")
+    rollback.node = None
+    assert footer(rollback, False, None) == "rolled back (12.3 ms)"

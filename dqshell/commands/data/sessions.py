@@ -14,6 +14,7 @@ from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ...output.console import Cell
 from ...output.question import confirm_for_database
+from ...output.wrapping import on_one_line
 from ...system.shell_command import exact_command
 from ...wording import counted
 from ..framework.call import Call
@@ -74,7 +75,8 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
             removed = session.run(f"DELETE FROM main.{TABLE} {where}").rows_affected or 0
     steps = [f"remove {counted(removed, 'session')}"] if removed else []
     before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}
-    return Result.change(f"{removed} removed", steps=steps, dry_run=False, before=before, after=after).with_columns()
+    text = f"{counted(removed, 'session') if console.is_for_a_person else removed} removed"
+    return Result.change(text, steps=steps, dry_run=False, before=before, after=after).with_columns()
 
 
 def _where_clause(expire: float | None, remove: str | None) -> str:
@@ -136,7 +138,7 @@ def settle(call: Call) -> ExitCode:
             except Interrupted:
                 raise
             except Error as error:
-                problem = error.message
+                problem = on_one_line(error.message)
                 worst = ExitCode.UNKNOWN  # the worst result: it may have been applied, or not
             else:
                 if fate is Fate.UNTOLD and not kept.has(doubt):
@@ -173,6 +175,6 @@ def _recorded_target(call: Call, doubt: Doubt, targets: dict[str, Target]) -> Ta
         # Some settings were not recorded, such as keys that were not files. The user must give those again.
         if not all(again.chosen[name] for name in left_out):
             command = exact_command("dqshell", *words_of(given, left_out), "settle")
-            raise ConfigurationError(f"some settings for reaching the cluster are not stored; type: {command}")
+            raise ConfigurationError(f"some settings for reaching the cluster are not stored; type:\n  {command}")
         targets[key] = again.target
     return targets[key]

@@ -45,7 +45,8 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
         problem = "name the database"
         if directory is not None and not os.path.isdir(directory):
             problem = f"{why_not_sqlite_file(directory)}. For a node's data, {problem}"
-        raise InterfaceError(problem, advice=shell_command("dqshell", "size", "DATABASE"))
+        usage = shell_command("dqshell", "size", "DATABASE")
+        raise InterfaceError(problem, advice=f"Type:\n  {usage}\n{call.which_databases()}")
     if directory is not None:
         with (
             open_offline(console, directory, database or "", None) as data,

@@ -128,7 +128,7 @@ def _folders(words: tuple[str, ...], directory: str | None, copies: bool) -> tup
     folders = words if directory is None else (directory, *words)
     if len(folders) not in (1, 2) or (copies and not words):
         usage = shell_command("dqshell", "archive", "--", directory or "DIR", "TO")
-        raise InterfaceError("name one data directory, and the folder of the archive", advice=f"Type: {usage}")
+        raise InterfaceError("name one data directory, and the folder of the archive", advice=f"Type:\n  {usage}")
     return folders
 
 
@@ -251,7 +251,7 @@ def _accept_gaps(console: Console, to: str) -> None:
 def _advise_on_gaps(console: Console, to: str, overview: Survey) -> None:
     if len(overview.accepted) < len(overview.gaps):
         command = shell_command("dqshell", "archive", "--accept-gaps", "--", to)
-        console.tell("hint", f"If no other node has these entries, accept the gap with: {command}", shown=True)
+        console.tell("hint", f"If no other node has these entries, accept the gap with:\n  {command}", shown=True)
 
 
 def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
@@ -268,16 +268,17 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
             console.line(line)
     elif form == "json":
         console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(overview)}}))
-    elif copied:
-        console.paragraph(f"{_summary_line(to, overview)}; {copied.new} new")
     else:
-        console.paragraph(_summary_line(to, overview))
+        summary = _summary_line(overview) + (f"; {copied.new} new" if copied else "")
+        is_too_long = console.on_terminal and len(f"{to}: {summary}") >= console.environment.width
+        for line in [f"{to}:", summary] if is_too_long else [f"{to}: {summary}"]:
+            console.paragraph(line)
     if unaccepted or (copied and (copied.lacks or copied.stands_still)):
         return ExitCode.FAILED
     return ExitCode.OK
 
 
-def _summary_line(to: str, overview: Survey) -> str:
+def _summary_line(overview: Survey) -> str:
     """Describe the part of an archive after its last gap in one line.
 
     Its entries may begin earlier than the moments that can be rebuilt.
@@ -289,7 +290,7 @@ def _summary_line(to: str, overview: Survey) -> str:
         span = "no point in time can be restored"
     if part.since - part.begun >= 1:
         span += f" (history since {shown_time(part.begun)})"
-    line = f"{to}: {span}, entry {part.last}"
+    line = f"{span}, entry {part.last}"
     if overview.gaps:
         line += f", after {counted(len(overview.gaps), 'gap')}"
     return f"{line}, {readable_size(overview.size)}"

@@ -74,14 +74,17 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             _report_unknown(console, node)
             yield Offline(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
         return
-    if not database:
-        raise ConfigurationError("no database given", advice="Put its name before the SQL.")
     with ExitStack() as stack:
         places = stack.enter_context(find_data([path]))
         if at is not None:
             places = during(places, at, at)
         console.progress(f"reading {path}")
         log = stack.enter_context(open_newest(places))
+        if not database:
+            known = ", ".join(log.databases()) or "none"
+            raise ConfigurationError(
+                "no database given", advice=f"Put its name before the SQL. Known databases: {known}."
+            )
         if at is None:
             index = log.last
             address = os.path.basename(log.place.shown.rstrip("/"))

@@ -96,7 +96,7 @@ def check_statement(statement: Statement, kind: Releases) -> None:
     elif statement.verb in ("SELECT", "VALUES") and not statement.reads:
         raise _refusal(
             "optimize() in a SELECT is refused: it writes while it is read from, which crashes or wedges the server",
-            "Run INSERT INTO table(table) VALUES ('optimize') instead.",
+            "Run `INSERT INTO table(table) VALUES ('optimize')` instead.",
         )
     elif statement.verb == "ATTACH" and not _attaches_memory(statement) and kind.may(CRASHES_ON_FILES):
         raise _refusal(

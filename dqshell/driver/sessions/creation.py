@@ -24,7 +24,6 @@ from ...sqltext.parameters import parameter_names
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
 from ...system.log import Logger
 from ...wire.messages import ServerInfo
-from ...wording import listed
 from ..node.connection import Connection, Unsent
 from ..routing.cluster_cache import Databases
 from ..routing.databases import look_up
@@ -45,8 +44,6 @@ class Input(Protocol):
     def text(self) -> str: ...
 
 
-_MAX_NAMED_DATABASES = 10
-_NO_LIST = "Servers do not list their databases."
 _MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A statement that needs more is accepted
 
 
@@ -122,8 +119,7 @@ class Creation:
         sent."""
         link, transaction = self._link, self._transaction
         if not self._is_chosen:
-            known = self._names() or _NO_LIST
-            raise ProgrammingError("no database was chosen", advice=f"Choose one with .use DATABASE. {known}")
+            raise ProgrammingError("no database was chosen", advice=f"Choose one with `.use DATABASE`. {self._names()}")
         if self.is_forbidden:
             link.listener.creates(self._database, False)
         if not transaction.is_open:
@@ -143,7 +139,7 @@ class Creation:
         """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
         reason = _obstacle(statement, (item.text for item in self.behind))
         if reason is not None:
-            advice = self._names() or f"{_NO_LIST} A CREATE statement would create this one."
+            advice = f"{self._names()} A CREATE statement would create this one."
             if reason and creates(statement):
                 advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
             elif os.path.isfile(self._database):
@@ -184,19 +180,10 @@ class Creation:
             connection.exec(self._kept.pop(0))
 
     def _names(self) -> str:
-        """The names of known databases, in words; "" if there is none."""
-        if not self._known:
-            return ""
-        names = [name for name in self._known.names(self._link.members) if name != self._database]
-        if not names:
-            return ""
-        known = f"Databases known here: {listed(names, _MAX_NAMED_DATABASES)}."
-        from difflib import get_close_matches  # only a mistake needs it
+        """The names of known databases in words, or how to find them."""
+        from ..routing.database_names import which_databases  # only a mistake needs it
 
-        close = get_close_matches(self._database, names, 1)
-        if close:
-            return f"Did you mean {close[0]!r}? {known}"
-        return known
+        return which_databases(self._known.names(self._link.members) if self._known else [], self._database)
 
 
 def _drops_if_exists(statement: Statement) -> bool:

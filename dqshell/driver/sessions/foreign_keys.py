@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 _log = Logger(__name__)
 
-_PRAGMA_ADVICE = "Run PRAGMA foreign_keys=OFF before the transaction begins"
+_PRAGMA_ADVICE = "Run `PRAGMA foreign_keys=OFF` before the transaction begins"
 _MAX_SEARCHED_TOKENS = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values
 _MAX_REMEMBERED_TABLES = 1000
 
@@ -208,7 +208,7 @@ class ForeignKeys:
         if self._should_be_off or is_rebuilt:
             raise Refused(
                 f"dropping {table} would delete or change rows of {', '.join(losing)}: {self._why}",
-                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If they should go, run DELETE FROM {table} first.",
+                advice=f"{_PRAGMA_ADVICE}, to keep those rows. If they should go, run `DELETE FROM {table}` first.",
             )
         if copies:  # it may only be an archive, so wait whether the table comes back
             self._dropped[table] = losing

@@ -155,7 +155,7 @@ class IdleTransaction:
             harm = "can make the node crash" if link.kind.may(DIES_OF_READERS) else "sees only old data"
         link.listener.idle(
             f"the open transaction is idle, and {harm}. Run COMMIT or ROLLBACK. It will be rolled back after "
-            f"{limit:g} s without a statement; .set idle_timeout SECONDS changes that"
+            f"{limit:g} s without a statement; `.set idle_timeout SECONDS` changes that"
         )
 
     def release(self, reason: str) -> None:

@@ -187,7 +187,7 @@ class Run:
         listener = self._state.link.listener
         if isinstance(error, Busy):
             listener.waiting("waiting for another writer to unlock the database")
-        listener.detail(f"{error.node}: {error.message}; trying again")
+        listener.detail(f"{error.node or 'the leader'}: {error.message}; trying again")
         self._state.drop_if_closed(error)
 
     def _fail(self, error: DatabaseError, params: Params | BulkWork) -> Result:

@@ -318,7 +318,7 @@ class Session:
             with self.keeper:
                 return look.doubt()
         except DatabaseError as error:
-            return f"{error.node}: {error.message}"
+            return f"{error.node or 'the leader'}: {error.message}"
 
     def confirm(self) -> None:
         """Confirm that all rows read so far were current. Raises Outdated if that fails within `limits.wait`

@@ -102,11 +102,12 @@ class Settlement:
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict
+        leader = link.address or "the leader"
         if needs_restart(link.members, link.kind):
-            cure = f"restart {link.address or 'the leader'}."
+            cure = f"restart {leader}."
         else:
-            afterwards = f", and restart {link.address} afterwards" if link.kind.may(HANGS_ON_CUT_RESULTS) else ""
-            cure = f"end it with a transfer{afterwards}: {shell_command('dqshell', 'transfer')}"
+            afterwards = f", and restart {leader} afterwards" if link.kind.may(HANGS_ON_CUT_RESULTS) else ""
+            cure = f"end it with a transfer{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
         verdict = verdict.amended(advice=f"{how_to_wait(shell_command)} If its client is gone, {cure}")
         lost_locks = link.network.lost_locks
         return lost_locks.explained(verdict, link.address, link.database, link.members, link.kind) or verdict

@@ -200,7 +200,7 @@ class State:
 
     def lose(self, error: DatabaseError, was_idle: bool = False) -> None:
         """Drop the connection, which has failed with this error."""
-        node = self.link.address
+        node = self.link.address or error.node or "the leader"
         _log.info("lost the connection to %s: %s; state: %s", node, error.for_log, self.transaction.state.value)
         self.load.lost(error, was_idle)
         self.drop(f"{node}: {error.message}")

@@ -98,7 +98,7 @@ class Doubts:
             except OperationalError as error:
                 _log.debug("claiming the commit token on %s failed: %s", connection.address, error.for_log)
                 if not isinstance(error, Busy):
-                    self._link.drop(f"{error.node}: {error.message}")
+                    self._link.drop(f"{error.node or 'the leader'}: {error.message}")
                 if deadline.left <= pause:
                     raise
                 if isinstance(error, Busy):
@@ -188,7 +188,7 @@ def settle_later(
         sessions = shell_command("dqshell", "sessions", "--", doubt.database)
         return Refused(
             f"{message}. If it is the same cluster with new members, {how_to_name}this shows the last transaction of "
-            f"this session: {sessions}"
+            f"this session:\n  {sessions}"
         )
 
     try:
