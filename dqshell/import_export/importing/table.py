@@ -186,12 +186,8 @@ def column_types(
                 notations |= _notations(texts)
                 if _NONE in notations and (had_numbers or _are_mostly_numbers(texts)):
                     obstacles[place] = notations[_NONE]
-        # A column will be advised as numeric unless a code is found in it, however late.
-        quantities = [place for place, value in obstacles.items() if is_quantity(value)]
-        for place in quantities:
-            codes = (field for field in fields[place::width] if field and field != null and _is_code(field))
-            obstacles[place] = next(codes, obstacles[place])
-        if not quantities and all(_NONE in notations for notations in columns):
+        _note_codes(obstacles, fields, width, null)
+        if all(_NONE in notations for notations in columns) and not any(map(is_quantity, obstacles.values())):
             break
         count += len(fields) // width
         seen(count)
@@ -203,6 +199,14 @@ def column_types(
         if types[-1] == "TEXT" and len(notations) > 1 and _NONE not in notations:
             obstacles[place] = "" if _EMPTY in notations else notations[_WHOLE]  # no type keeps both 1 and 1.0
     return ColumnTypes(types, obstacles)
+
+
+def _note_codes(obstacles: dict[int, str], fields: Sequence[str | None], width: int, null: str | None) -> None:
+    """Let a code take the place of a quantity, so that nobody is advised to make its column numeric."""
+    for place, value in obstacles.items():
+        if is_quantity(value):
+            codes = (field for field in fields[place::width] if field and field != null and _is_code(field))
+            obstacles[place] = next(codes, value)
 
 
 def _are_mostly_numbers(texts: Sequence[str]) -> bool:
