@@ -75,7 +75,7 @@ def read_consistently(
             if not (may_begin_again and is_harmless) or hard_limit.has_passed:
                 raise
             attempts.failed(error)
-            console.notice(f"{error.node}: {error.reason}; reading again")
+            console.notice(f"{error.node or 'the leader'}: {error.reason}; reading again")
 
 
 def _read(

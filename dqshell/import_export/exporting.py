@@ -129,7 +129,7 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
         tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
     if not is_unambiguous:
-        tell("some texts contain a separator, a line end or a quote; to read them back, use -f csv instead of list")
+        tell("some texts contain a separator, a line end or a quote; to read them back, use `-f csv` instead of list")
 
 
 def _is_unambiguous(page: str | Page, separator: str) -> bool:

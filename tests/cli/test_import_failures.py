@@ -68,7 +68,7 @@ def test_dot_import_tells_both_ways_to_resume_if_the_table_may_exist(on_sim: Pro
     Path("new.csv").write_text("a\n1\n")
     sim.fail("CREATE TABLE", LEADERSHIP_LOST.but(runs=runs))
     done = on_sim("db", ".import --csv new.csv new")
-    assert (done.code, done.stderr) == (5, Facts("--skip 1 if there is a table new", "--skip 0 if not"))
+    assert (done.code, done.stderr) == (5, Facts("`--skip 1` if there is a table new", "`--skip 0` if not"))
     assert on_sim("db", f".import --csv --skip {int(has_table(sim, 'new'))} new.csv new").code == 0
     assert sim.sqlite.execute("SELECT a FROM new").fetchall() == [("1",)]
 

@@ -133,7 +133,7 @@ def test_a_byte_of_another_encoding_far_down_is_rejected_with_its_line(into: Int
     done = into.run(data, "-H")
     assert done.code == 1
     assert "error: line 100002: the byte 0xe9 is not valid UTF-8" in done.stderr
-    assert "To leave out line 100002 instead, use --skip 100001." in done.stderr
+    assert "To leave out line 100002 instead, use `--skip 100001`." in done.stderr
     assert into.sql("SELECT count(*) FROM t") == "100000\n"
     assert into.run(data, "-H", "--skip", "100001").code == 0
     assert into.sql("SELECT b FROM t WHERE a > 1") == "'y'\n"
@@ -291,7 +291,7 @@ def test_a_title_hides_neither_the_separator_nor_the_header(into: Into) -> None:
             line = title.count("\n")
             assert (done.code, done.first) == (2, Facts("notice", "separated by")), done
             assert "does not name the 3 columns" in done.stderr
-            assert f"--skip-lines {line}. If the file has no header" in done.stderr, done
+            assert f"`--skip-lines {line}`. If the file has no header" in done.stderr, done
             into.sql("DROP TABLE IF EXISTS t")
 
 
@@ -539,7 +539,7 @@ def test_titles_and_totals_as_wide_as_the_table_are_noticed(into: Into) -> None:
 
 def test_quotes_behind_blanks_are_noticed(into: Into) -> None:
     done = into.run('id\tname\n1\t "Anna"\n', "-H", "--delimiter", "\\t")
-    assert "use --delimiter '\\t '" in done.stderr
+    assert "use `--delimiter '\\t '`" in done.stderr
     into.sql("DELETE FROM t")
     assert into.run('id\tname\n1\t "Anna"\n', "-H", "--delimiter", "\\t ").code == 0
     assert into.sql("SELECT name FROM t") == "'Anna'\n"
@@ -564,7 +564,7 @@ def test_a_number_that_sqlite_would_write_in_another_way_stays_a_text(into: Into
 def test_what_is_to_be_skipped_counts_the_header_once(into: Into) -> None:
     data = "a,b\n1,x\n2,y\n3\n4,z\n"
     done = into.run(data)
-    assert done.stderr == Facts("hint: Correct line 4", "--skip 3", "line 4 instead, use --skip 4")
+    assert done.stderr == Facts("hint: Correct line 4", "--skip 3", "line 4 instead, use `--skip 4`")
     assert into.run(data, "--skip", "4").code == 0
     assert into.sql("SELECT a FROM t") == "1\n2\n4\n"
 

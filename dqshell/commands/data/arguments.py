@@ -30,9 +30,8 @@ def chosen_database(call: Call, word: str | None, *usage: str) -> str:
     """The database that `word` names, or else the configured one. Raises InterfaceError, which suggests `usage`."""
     database = configured_database(call) if word is None else call.database_named(word)
     if database is None:
-        raise InterfaceError(
-            "name the database, because none is configured", advice=f"Type: {shell_command('dqshell', *usage)}"
-        )
+        advice = f"Type:\n  {shell_command('dqshell', *usage)}\n{call.which_databases()}"
+        raise InterfaceError("name the database, because none is configured", advice=advice)
     if not call.at_prompt:
         GIVEN.values["opened"] = database
     return database
@@ -67,7 +66,7 @@ def are_swapped(file: str, database: str) -> bool:
 
 def wrong_order(file: str, database: str, *meant: str) -> ConfigurationError:
     """The error for arguments that `are_swapped`. It suggests the command that was `meant`."""
-    advice = f"Type: {shell_command('dqshell', *meant)}"
+    advice = f"Type:\n  {shell_command('dqshell', *meant)}"
     return ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=advice)
 
 

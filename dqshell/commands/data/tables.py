@@ -172,13 +172,13 @@ def import_(
     if len(words) == 3:
         words, table = _without_table(words, table)
     elif len(words) == 2 and table is None and _are_file_and_table(call, *words):
-        words, table = words[:1], words[1]
+        table, words = words[1], words[:1]
     database, file = _database_and_file(call, words, table, options)
     must_be_new = table is None
     if table is None:
         table = _table_for(file)
         if not table:
-            advice = f"Type: {_import_command(database, file, 'TABLE', options)}"
+            advice = f"Type:\n  {_import_command(database, file, 'TABLE', options)}"
             raise InterfaceError("--table is missing", advice=advice)
     form = form_of(
         file,
@@ -219,7 +219,7 @@ def import_(
             raise _two_files(call, words[0], None if must_be_new else table, options)
         if must_be_new:
             _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
-        warn_of_import(call.console, session, table)
+        warn_of_import(call.console, session, table, plan.updates)
         with Tokens(session):
             return Import(session, call.console, plan, resuming).run(source)
 
@@ -279,7 +279,7 @@ def _database_and_file(call: Call, words: Sequence[str], table: str | None, opti
     command = "import", *typed_options(call, "table", "skip"), *options
     named, file = words if len(words) == 2 else (None, words[0])
     if named is None and not _is_readable(file) and is_database(call, file):
-        advice = f"Type: {shell_command('dqshell', *command, '--', file, 'FILE')}"
+        advice = f"Type:\n  {shell_command('dqshell', *command, '--', file, 'FILE')}"
         raise InterfaceError(f"{file!r} is a database; also name the file to import", advice=advice)
     if named and named != call.database and _is_data_file(named) and all(map(_is_readable, words)):
         raise _two_files(call, named, table, options)
@@ -309,12 +309,13 @@ def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Se
     database = session.database
     if call.database and call.database != database and _is_empty(session):
         command = _import_command(call.database, plan.file, database, options)
-        raise InterfaceError(f"there is no database {database!r}", advice=f"If that is the table, run: {command}")
+        advice = f"If that is the table, run:\n  {command}\n{call.which_databases(database)}"
+        raise InterfaceError(f"there is no database {database!r}", advice=advice)
     if not session.is_missing() and TargetTable(session, plan.table).ordinary_columns() is not None:
         command = _import_command(database, plan.file, plan.table, options)
         raise InterfaceError(
             f"the table {identifier(plan.table)} already exists, so nothing was imported",
-            advice=f"To add the rows to it, run: {command}",
+            advice=f"To add the rows to it, run:\n  {command}",
         )
 
 
@@ -401,7 +402,7 @@ def export(
         export: Callable[[Write], None]
         if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
             command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
-            raise InterfaceError(f"there is no table {table}", advice=f"Type: {command}")
+            raise InterfaceError(f"there is no table {table}", advice=f"Type:\n  {command}")
         _check_last_word(call, session, typed_words, table)
         if table is None:
             export = partial(exporting.export_query, session, console, str(query), settings)
@@ -443,7 +444,8 @@ def _check_last_word(call: Call, session: Session, words: Sequence[str], table: 
     if last in (table, session.database):
         arguments = ["DATABASE", *others] if is_empty else [*others, "TABLE"]
         command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
-        raise InterfaceError(problem, advice=f"A file needs -o before it:\n  {command}")
+        names = f"\n{call.which_databases(session.database)}" if is_empty else ""
+        raise InterfaceError(problem, advice=f"A file needs -o before it:\n  {command}{names}")
     if others == [table] and is_database(call, others[0]):
         command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
         raise InterfaceError(problem, advice=f"If that is the database, run:\n  {command}")
@@ -468,21 +470,20 @@ def _database_and_table(
     database = call.database or "DATABASE"
     if words and is_database(call, words[0]):
         database = words[0]
-    problem = "name a table, or use --query SQL"
+    advice = f"Type:\n  {shell_command('dqshell', 'export', *options, '--', database, 'TABLE')}"
     if database == "DATABASE":
-        problem = "name a table and its database, because none is configured"
-    raise InterfaceError(
-        problem, advice=f"Type: {shell_command('dqshell', 'export', *options, '--', database, 'TABLE')}"
-    )
+        advice += f"\n{call.which_databases()}"
+        raise InterfaceError("name a table and its database, because none is configured", advice=advice)
+    raise InterfaceError("name a table, or use `--query SQL`", advice=advice)
 
 
 def _check_output(path: str | None, private: bool, format: str | None) -> None:
     """Raise InterfaceError if an export cannot go to this file, or to standard output if that is None."""
     if path is None:
         if private:
-            raise InterfaceError("--private needs a file: -o FILE")
+            raise InterfaceError("--private needs a file: `-o FILE`")
         if format == "xlsx":
-            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
+            raise InterfaceError("a spreadsheet must be a file: `-o FILE.xlsx`")
     elif os.path.isdir(path):
         raise InterfaceError(f"--output: {path!r} is a directory")
 

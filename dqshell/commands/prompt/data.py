@@ -8,12 +8,14 @@ from functools import partial
 from typing import Any
 
 from ...cluster.status.target import Target
+from ...driver.routing.database_names import which_databases
 from ...errors import InterfaceError, Refused
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
 from ..data.arguments import is_node_address
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, no_standard_input, on_off
+from .database import known_names
 
 _ITEMS_FOR_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
 _BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
@@ -137,7 +139,8 @@ def _chosen_database(shell: Shell, name: str | None = None) -> str:
     if name is None:
         name = shell.session.database
     if not name:
-        raise InterfaceError("no database was chosen", advice="Choose one with .use DATABASE.")
+        advice = f"Choose one with `.use DATABASE`. {which_databases(known_names(shell.session))}"
+        raise InterfaceError("no database was chosen", advice=advice)
     return name
 
 
@@ -240,7 +243,7 @@ def _excel(shell: Shell, path: str = "") -> None:
       .excel people.xlsx
     """
     if path == "-":
-        raise InterfaceError(".excel writes a file, not standard output", advice="Name a file, or use .mode csv.")
+        raise InterfaceError(".excel writes a file, not standard output", advice="Name a file, or use `.mode csv`.")
     if not path:
         from tempfile import mkstemp
 

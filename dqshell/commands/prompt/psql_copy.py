@@ -91,10 +91,8 @@ def _copy_to(shell: Shell, source: str, file: str) -> None:
 def _copy_from(shell: Shell, target: str, path: str) -> None:
     session, console = shell.session, shell.console
     if console.settings.mode != "csv":
-        raise InterfaceError(
-            "only csv can be copied from here",
-            advice=shell_command("dqshell", "import", "--table", target, "--", session.database, path),
-        )
+        command = shell_command("dqshell", "import", "--table", target, "--", session.database, path)
+        raise InterfaceError("only csv can be copied from here", advice=f"For other formats, run:\n  {command}")
     if session.readonly:
         raise Refused(r"\copy refused: this session is read-only")
     schema, name = schema_and_name(target)

@@ -54,11 +54,11 @@ def open_delimited(
         signs = _Signs(text.head, separators.column.encode())
         signs.check(form.has_nulls)
         if signs.is_from_mysql(name):
-            listener.caveat("the file is read with MySQL's escapes, as with -f tsv, so \\N is NULL")
+            listener.caveat("the file is read with MySQL's escapes, as with `-f tsv`, so \\N is NULL")
             form.format = "tsv"
             return EscapedRecords(text, separators.column, is_mysql=True)
         if signs.escapes_its_quotes():
-            listener.caveat("\\\" inside a field is read as a quote; to keep the backslash, use --quote '\"'")
+            listener.caveat("\\\" inside a field is read as a quote; to keep the backslash, use `--quote '\"'`")
             file = _Requoted(text, signs.escape_pattern(form.has_nulls))
     records = DelimitedRecords(file, separators)
     records.has_nulls = form.has_nulls
@@ -84,7 +84,7 @@ class _Signs:
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
                 r"\N seems to be NULL, but other backslashes are data",
-                advice=r"""To read \N as NULL, use --null '\N'; as text, --quote '"'.""",
+                advice=r"""To read \N as NULL, use `--null '\N'`; as text, `--quote '"'`.""",
             )
         if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
             raise _uncertain()
@@ -113,7 +113,7 @@ class _Signs:
 def _uncertain() -> InterfaceError:
     return InterfaceError(
         r"backslashes may be data, or escapes such as \n for a line end",
-        advice="""To read them as data, use --quote '"'; as escapes, -f tsv.""",
+        advice="""To read them as data, use `--quote '"'`; as escapes, `-f tsv`.""",
     )
 
 

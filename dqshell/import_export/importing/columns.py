@@ -50,10 +50,10 @@ Columns = list[tuple[str, str]]  # names and declared types
 Chosen = tuple[Columns | None, list[Record]]
 
 _IF_IT_IS_A_ROW = (
-    "If it is a row, drop the table and import again with --columns NAME,... "
+    "If it is a row, drop the table and import again with `--columns NAME,...`. "
     "If it is the header, all is well, and -H avoids this warning."
 )
-_NAME_THEM = "Create the table first, or name its columns with --columns NAME,..."
+_NAME_THEM = "Create the table first, or name its columns with `--columns NAME,...`."
 _SAMPLE_OBJECTS = 1000  # objects whose keys become the first columns
 _MAX_LISTED_COLUMNS = 20
 _MAX_EXPLAINED_COLUMNS = 5
@@ -179,7 +179,7 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            self._console.notice("the types are guessed; to keep digits as texts, use --types text")
+            self._console.notice("the types are guessed; to keep digits as texts, use `--types text`")
         return list(zip(names, types, strict=True))
 
     def _explain_texts(self, obstacles: dict[str, str]) -> None:

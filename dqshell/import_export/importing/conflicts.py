@@ -89,7 +89,7 @@ class Conflicts:
         keys = dict.fromkeys(" and ".join(key.columns) for key in self._keys.keys)
         return InterfaceError(
             f"the file covers no key of {self._target.shown}, so nothing was imported",
-            advice=f"To find a row, --on-conflict needs {', or '.join(keys)}. {advice}".rstrip(),
+            advice=f"To find a row, each record needs {', or '.join(keys)}. {advice}".rstrip(),
         )
 
     def merge(self, columns: Sequence[str]) -> Merge:

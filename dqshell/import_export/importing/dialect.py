@@ -99,7 +99,7 @@ def find(
     records = _records(lines, separators, form.skip_lines)
     if not has_blanks and (_have_blanks(lines, delimiter) or _have_quotes(records, quoting)):
         shown = delimiter.replace("\t", "\\t")
-        listener.notice(f"fields begin with a blank; to remove it, use --delimiter '{shown} '")
+        listener.notice(f"fields begin with a blank; to remove it, use `--delimiter '{shown} '`")
     if names_columns:
         check_header(_without_margins(records, form, listener), form, listener)
     return separators
@@ -141,7 +141,7 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Li
     """The character that separates the fields; a comma unless there is evidence for another one."""
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
-        raise InterfaceError("the fields may be separated by blanks", advice="If they are, use --delimiter space.")
+        raise InterfaceError("the fields may be separated by blanks", advice="If they are, use `--delimiter space`.")
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
         return ","
@@ -226,8 +226,8 @@ def _check_title(records: Sequence[Numbered], listener: Listener) -> None:
         if _names_most(record, width):
             raise InterfaceError(
                 f"line {sample[0][0]} does not name the {width} columns, so it cannot be the header",
-                advice=f"If line {line} is the header, use --skip-lines {line - 1}. If the file has no header, name "
-                "the columns with --columns NAME,...",
+                advice=f"If line {line} is the header, use `--skip-lines {line - 1}`. If the file has no header, name "
+                "the columns with `--columns NAME,...`.",
             )
 
 

@@ -205,7 +205,7 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
     if len(candidates) > 1:
         raise InterfaceError(
             f"there are records under {' and under '.join(map(repr, candidates))}",
-            advice=f"Choose one, for example: {shell_command('--sheet', next(iter(candidates)))}",
+            advice=f"Choose one, for example:\n  {shell_command('--sheet', next(iter(candidates)))}",
         )
     for name, path in candidates.items():
         listener.caveat(f"the records under {name!r} are imported")

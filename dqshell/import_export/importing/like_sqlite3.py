@@ -122,7 +122,7 @@ class DotImport:
             return
         self._tell(f"{self._file} {problem}, as in sqlite3")
         undo = "drop the new table" if columns is None else "take these rows out again"
-        self._console.tell("hint", f"To have the format detected, {undo}, and use .import -H.", shown=True)
+        self._console.tell("hint", f"To have the format detected, {undo}, and use `.import -H`.", shown=True)
 
     def _create(self, fields: list[Field] | None) -> list[str]:
         """Create the table with the columns that the first record names, and return their names."""

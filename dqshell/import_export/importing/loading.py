@@ -74,13 +74,13 @@ class Loading:
             self._table.session.run(statement)
         except Error as error:
             table = self._table.shown
-            advice = f"run the import with --skip {self.skipped + 1}"
+            advice = f"run the import with `--skip {self.skipped + 1}`"
             if error.outcome is Outcome.APPLIED:  # an interrupt came after the statement
                 created = Partial(done=f"the table {table} was created")
                 raise error.amended(reason="interrupted", partial=created, advice=f"To resume, {advice}.") from None
             if error.outcome is Outcome.UNKNOWN:
                 in_doubt = Partial(done="", unknown=f"the creation of the table {table}")
-                advice += f" if there is a table {table}, with --skip {self.skipped} if not"
+                advice += f" if there is a table {table}, with `--skip {self.skipped}` if not"
                 raise error.amended(partial=in_doubt, advice=f"{error.advice} Then {advice}.") from None
             raise
         self.skipped += 1
@@ -237,19 +237,19 @@ class Loading:
         advice = error.advice
         if error.outcome is Outcome.UNKNOWN:
             advice += (
-                f" Then run the import with --skip {self.done(settled + doubtful)} if those rows were imported, with "
-                f"--skip {done} if not."
+                f" Then run the import with `--skip {self.done(settled + doubtful)}` if those rows were imported, "
+                f"with `--skip {done}` if not."
             )
         elif isinstance(error, LoadStopped) and self.resuming:
             advice += f" To resume, run:\n  {self.resuming(done)}"
         elif isinstance(error, LoadStopped):
-            advice += f" To resume, run the import with --skip {done}."
+            advice += f" To resume, run the import with `--skip {done}`."
         elif done:
-            advice = f"To resume, run the import with --skip {done}."
+            advice = f"To resume, run the import with `--skip {done}`."
         if self.bulk is not None and self.bulk.stopped_at is not None:
             line = self.bulk.stopped_at.line
             advice = f"Correct line {line} first. {advice}".rstrip()
-            advice += f" To leave out line {line} instead, use --skip {done + 1}."
+            advice += f" To leave out line {line} instead, use `--skip {done + 1}`."
         return advice.lstrip()
 
 

@@ -69,6 +69,6 @@ class ImportPlan:
         if null is not None and self.form.is_json:
             raise InterfaceError("--null is for csv and tsv, because JSON has null")
         if reject and stops:
-            raise InterfaceError("--reject saves skipped records, but with --on-error stop none is skipped")
+            raise InterfaceError("--reject saves skipped records, but with `--on-error stop` none is skipped")
         if os.path.exists(reject) and os.path.exists(file) and os.path.samefile(reject, file):
             raise InterfaceError("--reject would overwrite the imported file", advice="Give --reject another file.")

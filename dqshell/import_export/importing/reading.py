@@ -35,7 +35,7 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
         name = name.removesuffix(ending)
     ending = name.rpartition(".")[2]
     if ending == "sql":
-        advice = f"Type: {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
+        advice = f"Type:\n  {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
         raise InterfaceError("a script must be run, not imported", advice=advice)
     guessed = "xlsx" if ending == "xlsm" else format_of(name)
     if guessed not in FORMATS:  # an export in another format
@@ -70,7 +70,7 @@ def open_records(
     if _is_drawn(text.head):
         raise InterfaceError(
             "the table is drawn with lines, as for a terminal",
-            advice="Save it as csv or tsv: psql --csv, mysql --batch, sqlite3 -csv.",
+            advice="Save it as csv or tsv: `psql --csv`, `mysql --batch`, `sqlite3 -csv`.",
         )
     delimiter = form.delimiter
     if _is_tsv(text.head, form, width):
@@ -97,7 +97,7 @@ def _detect_json(head: bytes, source: ImportSource, form: Form, listener: Listen
         may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
         is_one_line = b"\n" not in head.strip()
         form.format = "json" if may_be_all and is_one_line else "jsonl"
-        listener.notice(f"the file is read as JSON, as with -f {form.format}")
+        listener.notice(f"the file is read as JSON, as with `-f {form.format}`")
     if form.format == "jsonl" and _is_one_value(head):
         form.format = "json"
 
@@ -124,13 +124,13 @@ def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, listener
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
         listener.notice(
-            "empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use --null ''"
+            "empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use `--null ''`"
         )
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
-        listener.notice("quotes around fields are imported as part of the text; to remove them, use --quote '\"'")
+        listener.notice("quotes around fields are imported as part of the text; to remove them, use `--quote '\"'`")
     # Do not refuse this: `export` writes the same bytes for a text that begins with \section and a line end.
     if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
-        listener.caveat(f"{path[1].decode()} is read as escapes; if it begins a network path, use --quote '\"'")
+        listener.caveat(f"{path[1].decode()} is read as escapes; if it begins a network path, use `--quote '\"'`")
     # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
     only_mysql = rb"(?<!\\)(?:\\\\)*\\(?:%b|\n|0[0-7]?[^0-7])" % re.escape(column.encode())
     records = EscapedRecords(text, column, is_mysql=re.search(only_mysql, text.head) is not None)

@@ -25,7 +25,7 @@ from .records import Record, Records
 _is_number = re.compile(r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*", re.ASCII).fullmatch
 
 _SAFE_INTEGER_DIGITS = 18  # that an integer can have for certain
-_QUOTES = "; if some fields are quoted, use --quote '\"'"
+_QUOTES = "; if some fields are quoted, use `--quote '\"'`"
 
 
 @dataclass(eq=False)

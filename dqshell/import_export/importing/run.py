@@ -129,7 +129,7 @@ class Import:
         if has_header and not plan.header and has_mark(source.path, HEADERLESS):
             raise InterfaceError(
                 f"line 1 is a row: {source.name} was exported without a header",
-                advice="Name the columns with --columns NAME,... or export the file again with -H.",
+                advice="Name the columns with `--columns NAME,...` or export the file again with -H.",
             )
         width = 0 if has_header else len(plan.columns or known)
         names = [name for name, _ in known]
@@ -171,7 +171,7 @@ class Import:
         if self._rejected:
             summary += f", {self._rejected:,} rejected"
         if self._rejected > _MAX_SHOWN_RECORDS and not self._plan.reject:
-            summary += " (--reject FILE saves all of them, with reasons)"
+            summary += " (`--reject FILE` saves all of them, with reasons)"
         tell = self._console.caveat if self._rejected else self._console.conclude
         tell(summary)
 
@@ -193,7 +193,7 @@ class Import:
             )
             emptied = f"empty fields became NULL in the numeric {columns}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
-                caveat(f"{emptied}; if they are texts, drop the table and import again with --types text")
+                caveat(f"{emptied}; if they are texts, drop the table and import again with `--types text`")
             elif self._plan.form.format == "tsv":  # it has another notation for NULL
                 caveat(emptied)
 
@@ -219,11 +219,11 @@ class Import:
         if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
             # Only a table that this import has created gets new columns by itself.
             adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
-            error = error.amended(advice=f"{error.advice} To import that line, first run:\n{adding}".lstrip())
+            error = error.amended(advice=f"{error.advice} To import that line, first run:\n  {adding}".lstrip())
         if error.reason.startswith(_DUPLICATE) and not (self._conflicts or self._table.is_view):
             how = "add" if self._loading.resuming else "use the import subcommand with"
             advice = f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
-            error = error.amended(advice=f"{error.advice}\n{advice}".lstrip())
+            error = error.amended(advice=f"{error.advice} {advice}".lstrip())
         if line := self._rejects.first_missing:
             error = error.amended(detail=f"records rejected from line {line} on are missing in {self._plan.reject}")
         return error

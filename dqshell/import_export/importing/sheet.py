@@ -24,8 +24,8 @@ from .strict_sheet import is_strict, translate
 from .text import check_kind
 
 _GET_IT = (
-    "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: pip install -U openpyxl, pipx inject dqshell openpyxl, "
-    "or, from Debian 13 on, apt install python3-openpyxl."
+    "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: `pip install -U openpyxl`, "
+    "`pipx inject dqshell openpyxl`, or, from Debian 13 on, `apt install python3-openpyxl`."
 )
 _MAX_TEXTS_BYTES = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MAX_SHEET_BYTES = 1 << 30
@@ -101,7 +101,7 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     if not head.startswith(b"PK") and not is_zipfile(source.path):
         raise InterfaceError(
             f"{source.name} cannot be read as a spreadsheet: it is not in the format xlsx",
-            advice="If it is text, name its format, as with -f csv.",
+            advice="If it is text, name its format, as with `-f csv`.",
         )
     try:
         from openpyxl import __version__

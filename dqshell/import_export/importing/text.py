@@ -33,9 +33,9 @@ _KINDS = (
     ),
     (b"%PDF", "a PDF", "Export the table as csv."),
     (b"{\\rtf", "a text document (RTF)", "Save it as plain text."),
-    (b"PGDMP", "an archive of pg_dump", "pg_restore -f - converts it to SQL, which needs changes for SQLite."),
-    (b"\x28\xb5\x2f\xfd", "compressed with zstd", "Unpack it: zstd -dc FILE | {import_stdin}"),
-    (b"\x04\x22\x4d\x18", "compressed with lz4", "Unpack it: lz4 -dc FILE | {import_stdin}"),
+    (b"PGDMP", "an archive of pg_dump", "`pg_restore -f -` converts it to SQL, which needs changes for SQLite."),
+    (b"\x28\xb5\x2f\xfd", "compressed with zstd", "Unpack it:\n  zstd -dc FILE | {import_stdin}"),
+    (b"\x04\x22\x4d\x18", "compressed with lz4", "Unpack it:\n  lz4 -dc FILE | {import_stdin}"),
     (b"7z\xbc\xaf\x27\x1c", "an archive of 7-Zip", "Unpack it first."),
     (b"Rar!", "an archive of RAR", "Unpack it first."),
 )
@@ -118,7 +118,7 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
     name = source.name
     if not source.path:
         raise InterfaceError(
-            f"{name} is a zip archive, which cannot be read from a pipe", advice="Unpack it: unzip -p FILE | ..."
+            f"{name} is a zip archive, which cannot be read from a pipe", advice="Unpack it:\n  unzip -p FILE | ..."
         )
     try:
         archive = ZipFile(source.again())
