@@ -192,7 +192,7 @@ def test_a_script_is_told_of_the_only_cluster_on_this_machine_but_does_not_take_
     assert done.code == ExitCode.USAGE
     assert done.stderr == Facts("error: no servers given", "a Juju controller", "hint: Use `-C juju`", "-s host:port")
     lxd(tmp_path)
-    assert "-C lxd or -C juju" in within("transfer", "--yes", DQSHELL_ROOT=str(tmp_path)).stderr
+    assert "`-C lxd` or `-C juju`" in within("transfer", "--yes", DQSHELL_ROOT=str(tmp_path)).stderr
 
 
 def test_without_a_cluster_those_that_may_not_be_looked_at_are_named() -> None:

@@ -30,7 +30,7 @@ def test_every_command_has_a_screen():
 
 def test_every_screen_is_named_by_a_test():
     tests = "".join(file.read_text("utf-8") for file in desks.HERE.glob("test_*_screens.py"))
-    assert set(SCREENS) == set(re.findall(r'\.check\(\s*"([^"]+)"', tests))
+    assert set(SCREENS) == set(re.findall(r'\bcheck\(\s*"([^"]+)"', tests))
 
 
 def test_every_command_on_a_screen_is_marked():
