@@ -280,6 +280,11 @@ class Recovery:
         stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
         if stopped and with_minor:
             lines.append(f"stopped, as the connection is refused: {', '.join(stopped)}")
+        lines += self._about_the_target(with_minor) + self.losses
+        return lines + [f"the node may abort even after the recovery: {obstacle}" for obstacle in self.obstacles]
+
+    def _about_the_target(self, with_minor: bool) -> list[str]:
+        lines = []
         written = self.target.shown
         if self.source is not self.target:
             written += f" with the data of {self.source.shown}"
@@ -293,11 +298,7 @@ class Recovery:
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
             lines.append(f"the file {JOIN} is removed, because the node is a member")
-        return (
-            lines
-            + self.losses
-            + [f"the node may abort even after the recovery: {obstacle}" for obstacle in self.obstacles]
-        )
+        return lines
 
     def texts(self) -> dict[str, str | None]:
         """The files of go-dqlite's app that change."""

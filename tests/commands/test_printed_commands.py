@@ -34,6 +34,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
     "kube/dbctl.py": "`microk8s dbctl backup` can fail",
     "backups/companions.py": "Copy both files",
+    "import_export/importing/reading.py": "Save it as",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("Only the sandbox", "Try sudo"),
