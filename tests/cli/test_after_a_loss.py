@@ -187,7 +187,7 @@ def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_
     wait_until(lambda: named_leader(stand_by) == "", "it names a leader")
 
     said = run(cluster, "health", "--wait", "0", "--directory", cluster.nodes[2].home).stdout
-    assert (said, "two clusters" in said) == (Facts(f"start {voter}", "Start it"), False)
+    assert (said, "two clusters" in said) == (Facts(f"as soon as {voter} runs", "Start it"), False)
     cluster.start(3)
     write(cluster.addresses, "back")
     assert run(cluster, "assign", stale, "voter", "--yes", "--force").code == 0

@@ -59,6 +59,7 @@ class Health:
         self._is_known = view.authority is not None
         self._names = names or {}
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
+        self._lone_voters = [node.address for node in view.nodes if node.would_lead_alone]
         self._drains = list(_about_drained_members(view))
 
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
@@ -126,6 +127,8 @@ class Health:
                 if with_minor or self.state != NO_QUORUM:  # otherwise the summary has said it
                     yield "problem", problem.text
                 hints.insert(0, problem.hint)  # the way back follows the nodes that are down
+            elif not on_terminal and problem.node in self._lone_voters:
+                yield "problem", str(problem)  # as for an absent node, its removal has a line of its own
             else:
                 yield from _labelled("problem", problem, on_terminal)
         yield from (("hint", hint if on_terminal else _on_one_line(hint)) for hint in hints)
@@ -182,8 +185,7 @@ def _for_programs(finding: Finding, may_wrap: bool = False) -> str:
 
     The step for an absent node is left out, so that monitoring does not offer its removal at every reboot.
     """
-    text = _on_one_line(finding.text if finding.fact is Fact.ABSENT else str(finding), may_wrap)
-    return re.sub(r"\n *", " ", text) if finding.fact is Fact.CONFLICT else text
+    return _on_one_line(finding.text if finding.fact is Fact.ABSENT else str(finding), may_wrap)
 
 
 def _on_one_line(text: str, may_wrap: bool = False) -> str:

@@ -123,7 +123,7 @@ class Outage:
         """Their own findings say how to start them. A recovery is not offered, because it would leave them out."""
         runs = f"{listed(ready)} {plural(len(ready), 'runs', 'run')}"
         if self.is_majority(len(self.present) + len(ready)):
-            return f"enough voters are online as soon as {runs}. Then check again"
+            return f"the quorum can return as soon as {runs}. Then check again"
         others = self.absent(address for address in self.voters if address not in {*ready, *lost})
         return f"{others.how_to_get_back(faulty)}. Before any recovery, check again when {runs}"
 
