@@ -50,8 +50,11 @@ def test_backup_and_restore(reader):
     reader.run(block("data", "| gzip"))
     assert b"Solaris" in gzip.decompress((reader.home / "library.db.gz").read_bytes())
     sql(reader, "DELETE FROM books")
-    reader.type(block("data", "restore --force"))
+    reader.type(block("data", "restore --force --dry-run"))
     assert sql(reader, "SELECT count(*) FROM books") == "2\n"
+    sql(reader, "DELETE FROM books; CREATE TABLE later AS SELECT 7")
+    reader.type(block("data", "library.db library --table"))
+    assert sql(reader, "SELECT count(*) FROM books, later") == "2\n"
 
 
 def test_import(reader):
