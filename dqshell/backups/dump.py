@@ -32,6 +32,7 @@ from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, ident
 from ..driver.quirks.shrinking import CHECKPOINT_PAGES, Shape
 from ..driver.quirks.write_lock import when_unlocked
 from ..driver.routing.cluster_cache import Databases
+from ..driver.routing.database_names import names_at, which_databases
 from ..driver.routing.databases import apply_log, found_by, may_confuse
 from ..driver.routing.stale_reads import Voters
 from ..errors import (
@@ -460,4 +461,5 @@ def _reading(leader: Connection) -> Iterator[None]:
 
 def no_database(connection: Connection, database: str) -> ProgrammingError:
     """The error for a database that does not exist."""
-    return ProgrammingError(f"{connection.address} has no database {database!r}, or nothing in it")
+    advice = which_databases(names_at([connection.address]), database)
+    return ProgrammingError(f"{connection.address} has no database {database!r}, or nothing in it", advice=advice)

@@ -70,11 +70,8 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
 
 
 def restore_command(file: str, database: str, tables: Sequence[str] = ()) -> str:
-    return shell_command("dqshell", "restore", "--force", *table_options(tables), "--", file, database)
-
-
-def table_options(tables: Sequence[str]) -> list[str]:
-    return [word for table in tables for word in ("--table", table)]
+    options = [word for table in tables for word in ("--table", table)]
+    return shell_command("dqshell", "restore", "--force", *options, "--", file, database)
 
 
 def how_to_clean_up(database: str) -> str:

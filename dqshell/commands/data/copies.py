@@ -8,7 +8,6 @@ from collections.abc import Sequence
 import click
 
 from ...backups.dump import CopyOptions
-from ...backups.unfinished import table_options
 from ...cluster.status.lookup import find_node
 from ...errors import ExitCode, InterfaceError
 from ...system.shell_command import shell_command
@@ -52,9 +51,8 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Re
     if leader and len(words) == 2:
         raise InterfaceError("--leader takes only the database", advice="A directory needs -o before it.")
     if not leader and _lacks_node(call, words):
-        raise InterfaceError(
-            "name a node, or use --leader; then name the database", advice=_kinds_of_copies(call, words)
-        )
+        advice = _with_databases(call, _kinds_of_copies(call, words))
+        raise InterfaceError("name a node, or use --leader; then name the database", advice=advice)
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
     node = None if leader else words[0]
@@ -71,10 +69,14 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Re
     return Result(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
 
 
+def _with_databases(call: Call, advice: str) -> str:
+    return advice if call.database else f"{advice}\n{call.which_databases()}"
+
+
 def _lacks_node(call: Call, words: Sequence[str]) -> bool:
     if len(words) != 1:
         return not words
-    return not is_node_address(words[0]) and (not call.database or is_database(call, words[0]))
+    return not is_node_address(words[0]) and (not call.database or words[0] == call.database)
 
 
 def _kinds_of_copies(call: Call, words: Sequence[str]) -> str:
@@ -206,16 +208,14 @@ def restore(
         if len(words) != 1:
             raise InterfaceError("--clean-up takes only the database")
         return restoring.clean_up(call, call.database_named(words[0]), dry_run)
-    flags = typed_options(call, "force", "save_first", "dry_run", "exactly_once", "yes")
-    command = "restore", *flags, *table_options(table), "--"
+    command = "restore", *typed_options(call, "force", "table", "save_first", "dry_run", "exactly_once", "yes"), "--"
     if len(words) == 1:
         if _is_path(words[0]):
             problem = "DATABASE is missing: name the database to restore into"
             whole = shell_command("dqshell", *command, words[0], call.database or "DATABASE")
-        else:
-            problem = "FILE is missing: name the file to restore"
-            whole = shell_command("dqshell", *command, "FILE", words[0])
-        raise InterfaceError(problem, advice=f"Type:\n  {whole}")
+            raise InterfaceError(problem, advice=_with_databases(call, f"Type:\n  {whole}"))
+        whole = shell_command("dqshell", *command, "FILE", words[0])
+        raise InterfaceError("FILE is missing: name the file to restore", advice=f"Type:\n  {whole}")
     file, database = words
     if are_swapped(file, database):
         raise wrong_order(file, database, *command, database, file)
