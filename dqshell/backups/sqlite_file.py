@@ -142,7 +142,7 @@ class SqliteFile:
         self.content = [table.name for table in tables]
         self.indexes = [item for item in objects if item.kind == "index"]
         self.triggers = [item.sql for item in objects if item.kind == "trigger"]
-        self.views = []
+        self.views: list[str] = []
         self.size = size
 
     def bytes_in_use(self, schema: str) -> int:

@@ -223,8 +223,8 @@ def test_the_option_of_psql_makes_one_transaction(run):
 
 def test_one_table_comes_back_as_the_help_of_restore_says(run):
     assert run("backup library.db").code == run("'DROP TABLE books'").code == 0
-    [line] = re.findall(r"dqshell (--directory .*) \| dqshell library", run("restore --help").stdout)
-    assert run("{database}", stdin=run(line).stdout).code == 0
+    [line] = re.findall(r"dqshell (restore .* --table books)", run("restore --help").stdout)
+    assert run(line.replace(" library ", " {database} ")).code == 0
     assert run("export books").stdout == "1|Emma\n"
 
 

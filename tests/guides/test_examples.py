@@ -65,6 +65,9 @@ def test_import(reader):
     reader.run(line("data", "import library books.tsv"))
     assert sql(reader, "SELECT title FROM books WHERE owner IS NULL") == "Solaris\nFiasco\nEden\n"
     assert sql(reader, "SELECT kind FROM events") == "loan\n"
+    (reader.home / "people.csv").write_text("id,name\n1,Ada Lovelace\n2,Bob\n")
+    reader.run(block("data", "--on-conflict"))
+    assert sql(reader, "SELECT name FROM people") == "Ada Lovelace\nBob\n"
 
 
 def test_export(reader):

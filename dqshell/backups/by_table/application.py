@@ -6,8 +6,6 @@ from collections.abc import Iterator, Sequence
 
 from ... import applications
 from ...driver import Session
-from ...kube.guards import RESTORES
-from ...kube.kine import is_kine
 from ...sqltext.schema import Query
 from ...wording import listed
 from ..roster import read_roster
@@ -30,8 +28,6 @@ class ApplicationCheck:
         """Why this table of the file must not be restored alone, and what to do instead."""
         title, identities = self._application.title, self._application.identities
         whole = "Restore the whole file, without --table: that compares the members first."
-        if table == "kine" and is_kine(table, [column.name for column in self._source.schema.columns(table)]):
-            return "kine cannot be restored as a table, because Kubernetes notices only new rows in it", RESTORES.advice
         if self._application.knows_members_by(table):
             return f"{title} knows its members by {table}, so old rows there could lock them out", whole
         if identities is None:

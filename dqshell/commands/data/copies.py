@@ -175,11 +175,9 @@ def restore(
 ) -> Result:
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
-    FILE may be a backup or any other SQLite file, also a compressed one, or - for standard input. It is checked first.
-    A database that already has tables is replaced only with --force.
-
-    With --table, no other table changes: nothing cascades, and no trigger fires. A missing table comes back with its
-    indexes and triggers. An existing one needs --force, keeps its definition, and gets the rows of FILE.
+    FILE may be any SQLite file, also a compressed one, or - for standard input. Only --force replaces existing data.
+    With --table, no other table changes: a missing table comes back with its indexes and triggers, and an existing one
+    keeps its definition and gets the rows of FILE.
 
     Examples:
       dqshell restore library.db library
@@ -187,7 +185,7 @@ def restore(
       zstdcat library.db.zst | dqshell restore --force --yes - library
       dqshell restore --force library.db library --table books
 
-    DATABASE must be named even if one is configured, because its content is replaced.
+    DATABASE must be named even if one is configured, because its content is replaced. FILE is checked first.
 
     A small file is restored in one transaction, and other writers wait for it. A large file is loaded beside the old
     tables, and takes their place in one transaction. So even if the restore fails, the database has either its old
@@ -198,7 +196,8 @@ def restore(
 
     --table is refused in those two cases, if the columns differ, or if a foreign key would newly dangle. So are a
     virtual table, a table that feeds one, Kubernetes' kine, and the tables in which an application lists its members.
-    Rowids are restored, and no AUTOINCREMENT counter goes down. A dropped table gets the counter that FILE has.
+    Nothing cascades, and no trigger fires. Rowids are restored, and no AUTOINCREMENT counter goes down, but a dropped
+    table gets the counter that FILE has.
     """
     from . import restoring
 

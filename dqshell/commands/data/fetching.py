@@ -66,5 +66,5 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                     may_try_again = has_lost_leader = True
                 if attempt == _MAX_ATTEMPTS or not may_try_again:
                     raise
-                console.notice(f"{error.node}: {error.reason}; copying again")
+                console.notice(f"{connection.address}: {error.reason}; copying again")
     raise AssertionError("the last attempt ends")

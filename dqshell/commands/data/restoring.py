@@ -10,6 +10,7 @@ from tempfile import mkdtemp
 from time import gmtime, strftime
 
 from ...backups import backup, piping, restore
+from ...backups.by_table.choice import find_tables, refusal
 from ...backups.by_table.restore import TableRestore
 from ...backups.companions import manifest_of
 from ...backups.compressed import beginning_of, unpacked
@@ -24,8 +25,10 @@ from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
 from ...import_export.importing.tokens import Tokens
 from ...kube.guards import RESTORES
+from ...kube.kine import is_kine
 from ...output.console import Console
 from ...output.question import confirm_for_database
+from ...sqltext.quoting import unquoted
 from ...system import directories
 from ...system.atomic_file import explained
 from ...wording import counted, listed, plural
@@ -69,6 +72,7 @@ def restore_tables(call: Call, file: str, database: str, tables: Sequence[str], 
     console, _ = call.console, call.target
     with _open(call, file, database) as source, _session(call, database) as session:
         _check_may_create(call, session)
+        _refuse_kine(source, tables)
         is_backup = _is_backup(source, file)
         plan = TableRestore(session, source, tables, force, is_backup, console.progress)
         _announce(console, plan, "each chosen table")
@@ -218,6 +222,13 @@ def _receive(call: Call, file: str, database: str) -> SqliteFile:
         with unpacked(path, console.progress, name) as plain:
             check_restorable(plain, name)
             return SqliteFile(plain, console.progress, piped_from=name)
+
+
+def _refuse_kine(source: SqliteFile, tables: Sequence[str]) -> None:
+    for table in find_tables(source, tables):
+        if is_kine(table.name, map(unquoted, table.columns)):
+            what = "kine cannot be restored as a table, because Kubernetes notices only new rows in it"
+            raise refusal(what, RESTORES.advice)
 
 
 def _warn_of_kubernetes(console: Console, session: Session) -> None:
