@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 _SIZE_UNITS = (("GB", 1000**3), ("MB", 1000**2), ("KB", 1000))
 _TIME_UNITS = (("day", 86400), ("hour", 3600), ("minute", 60))
@@ -37,6 +37,18 @@ def listed(names: Sequence[str], most: int | None = None) -> str:
     if len(names) < 2:
         return "".join(names)
     return f"{', '.join(names[:-1])} and {names[-1]}"
+
+
+def similar(word: str, known: Iterable[str], most: int = 1, similarity: float = 0.6) -> list[str]:
+    """The known words of which this one may be a misspelling, the likeliest first."""
+    from difflib import get_close_matches  # only a mistake needs it
+
+    return get_close_matches(word, known, most, similarity)
+
+
+def did_you_mean(names: Sequence[str]) -> str:
+    """The question "Did you mean a or b?"; "" if there are no names."""
+    return f"Did you mean {' or '.join(names)}?" if names else ""
 
 
 def readable_size(size: float) -> str:

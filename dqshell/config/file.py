@@ -6,7 +6,6 @@ import os
 import re
 import sys
 from collections.abc import Iterator, Mapping
-from difflib import get_close_matches
 from functools import cached_property
 from typing import Any
 
@@ -14,6 +13,7 @@ from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import shell_command
+from ..wording import similar
 from .schema import CLUSTER, SHELL, Key, Setting, from_directory
 
 if sys.version_info >= (3, 11):
@@ -199,7 +199,7 @@ def _parse_table(
 
 
 def _unknown_name(kind: str, name: str, known: Mapping[str, object] | tuple[str, ...]) -> str:
-    if close := get_close_matches(name, list(known), 1):
+    if close := similar(name, known):
         return f"unknown {kind} {name!r}: did you mean {close[0]}?"
     return f"unknown {kind} {name!r} (there are: {', '.join(known)})"
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
+from ..wording import did_you_mean, similar
 from .schema import CLUSTER, ONLY_IN_FILE, Setting
 
 SCHEME = "dqlite://"
@@ -162,8 +163,5 @@ def _read_parameters(query: str, origin: str) -> dict[str, Setting]:
 
 
 def _unknown_parameter(name: str, origin: str) -> ConfigurationError:
-    from difflib import get_close_matches  # only a mistake needs it
-
-    close = get_close_matches(name, _PARAMETERS, 1)
-    hint = f"Did you mean {close[0]}?" if close else None
+    hint = did_you_mean(similar(name, _PARAMETERS)) or None
     return ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)

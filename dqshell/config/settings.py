@@ -18,6 +18,7 @@ from ..errors import ConfigurationError, InterfaceError
 from ..system import directories
 from ..system.interrupts import raise_if_interrupted
 from ..system.shell_command import exact_command
+from ..wording import did_you_mean, similar
 from . import servers
 from .schema import CLUSTER, SHELL, Key, Setting, commands_in, from_directory
 from .servers import GivenServers
@@ -319,18 +320,13 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
 
 
 def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, str]) -> ConfigurationError:
-    from difflib import get_close_matches  # only a mistake needs it
-
     if path := _file_before_sudo(name, variables):
         return ConfigurationError(
             f"there is no cluster {name!r} under sudo: it is only in {path}",
             advice=f"Move its section to {SYSTEM_FILE}, which applies to all users and to services. "
             f"Or begin the command with:\n  {exact_command('sudo', 'env', f'{CONFIG}={path}', 'dqshell')}",
         )
-    if close := get_close_matches(name, known, 1):
-        advice = f"Did you mean {close[0]}?"
-    else:
-        advice = f"There are: {', '.join(known)}."
+    advice = did_you_mean(similar(name, known)) or f"There are: {', '.join(known)}."
     if "INVOCATION_ID" in variables and CONFIG not in variables:  # systemd sets it
         advice += f" For a service, describe the cluster in {SYSTEM_FILE}."
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)

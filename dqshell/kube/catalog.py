@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator, Sequence
 from copy import copy
 from dataclasses import dataclass, replace
-from difflib import get_close_matches
 from functools import cached_property
 
 from ..errors import InterfaceError, ProgrammingError
 from ..system.shell_command import shell_command
+from ..wording import did_you_mean, similar
 from .kine import END, Kine, NewestRow
 from .protobuf import Object, Undecodable
 from .resources import BUILT_IN, DEFINITIONS, INTERNAL, ROOT, ObjectKey, Resource, resource_at, split
@@ -86,9 +86,8 @@ class ObjectCatalog:
             raise InterfaceError(f"{word!r} is ambiguous", advice=f"Use {names}.")
         if not matches:
             advice = f"`{shell_command('dqshell', 'kube', 'top')}` lists the largest ones."
-            if similar := get_close_matches(word.lower(), {resource.plural for resource in known}, 2):
-                advice = f"Did you mean {' or '.join(similar)}?"
-            raise ProgrammingError(f"there is no resource {word!r}", advice=advice)
+            near = similar(word.lower(), {resource.plural for resource in known}, most=2)
+            raise ProgrammingError(f"there is no resource {word!r}", advice=did_you_mean(near) or advice)
         return matches
 
     def of_kind(self, version: str, kind: str) -> Resource | None:

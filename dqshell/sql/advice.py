@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from difflib import get_close_matches
 
 from ..driver import Session
 from ..driver.sessions.transaction import RUN_AGAIN
@@ -22,6 +21,7 @@ from ..output.console import Console
 from ..sqltext.quoting import fold, folded_name
 from ..sqltext.tokens import tokens
 from ..system.interrupts import note
+from ..wording import similar
 from .other_dialects import advice_for
 from .reading import ask_aside
 from .schema import schema_if_readable
@@ -104,7 +104,7 @@ def _meant(message: str, sql: str, session: Session) -> str:
     is_table, wanted = missing[1], fold(missing[2])
     names = _table_names(session) if is_table else _column_names(session, sql)
     by_folded = {fold(name): name for name in names if fold(name) != wanted}
-    near = get_close_matches(wanted, by_folded, 1, 0.7)
+    near = similar(wanted, by_folded, similarity=0.7)
     return by_folded[near[0]] if near else ""
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from difflib import get_close_matches
 from fnmatch import fnmatchcase
 
 from ..driver import Session
@@ -14,6 +13,7 @@ from ..sqltext.quoting import fold
 from ..sqltext.schema import MAIN_AND_TEMP, Column, ForeignKey, Index, SchemaObject, Table
 from ..sqltext.target import CHANGING_VERBS, target_of
 from ..sqltext.tokens import Token, read_tokens
+from ..wording import did_you_mean, similar
 from .schema import schema_of
 
 COLUMNS = ("column", "type", "nullable", "default")
@@ -48,11 +48,8 @@ def relations(session: Session, pattern: str) -> list[Relation]:
     if matches:
         return [Relation(entry) for entry in matches]
     names = {fold(entry.name): entry.name for entry in known}
-    near = get_close_matches(fold(pattern), names, 1)
-    advice = None
-    if near:
-        advice = f"Did you mean {names[near[0]]}?"
-    raise ProgrammingError(f"no such table: {pattern}", advice=advice)
+    near = [names[name] for name in similar(fold(pattern), names)]
+    raise ProgrammingError(f"no such table: {pattern}", advice=did_you_mean(near) or None)
 
 
 class Description:

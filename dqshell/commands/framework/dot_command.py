@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -23,6 +22,7 @@ from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
 from ...system.progress import ignore
 from ...system.shell_command import shell_command
+from ...wording import similar
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import VERBS, dot_option
 from .parsing import PathKind, Values, given_options, long
@@ -250,7 +250,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     if not found and name.upper() in VERBS:
         advice = f"{name.upper()} is SQL. Type it without the dot, and end it with a semicolon."
         raise InterfaceError(f".{name} is not a command", advice=advice)
-    near = found or difflib.get_close_matches(name, commands, n=3)
+    near = found or similar(name, commands, most=3)
     hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
     what = "is short for several commands" if found else "is not a command"
     raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists the commands.")

@@ -12,6 +12,7 @@ import click
 
 from ...errors import Cancelled, Error, InterfaceError
 from ...system.shell_command import GIVEN, shell_command
+from ...wording import did_you_mean, similar
 from .result import Result
 
 if TYPE_CHECKING:
@@ -130,12 +131,10 @@ class Command(click.Command):
         return []
 
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
-        from difflib import get_close_matches  # only a mistake needs it
-
         known = [flag for option in self.options for flag in option.opts]
         # --no-headers looks much like --headers, but means the opposite.
         alike = [name for name in known if name.startswith("--no-") == flag.startswith("--no-")]
-        near = get_close_matches(flag, alike, n=3, cutoff=0.75)
+        near = similar(flag, alike, most=3, similarity=0.75)
         if not near and len(flag) > 2:  # it may be an abbreviation
             near = [name for name in known if name.startswith(flag)]
         if flag in ("-s", "--servers") and "--cluster" in known:
@@ -143,7 +142,7 @@ class Command(click.Command):
         elif flag in ("-o", "--output") and "--execute" in known:
             advice = f"Redirect the output with >, or type:\n  {shell_command('dqshell', 'export', '--help')}"
         elif near:
-            advice = f"Did you mean {' or '.join(near)}?"
+            advice = did_you_mean(near)
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
         elif "--execute" in known:  # the name of this command is usually left out

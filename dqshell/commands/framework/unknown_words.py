@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...system.shell_command import shell_command
+from ...wording import similar
 from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run
 
@@ -57,9 +58,7 @@ def _closest_command(word: str, commands: Iterable[str]) -> str:
 
 def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
     """The known word that this one is probably a misspelling of, or ""."""
-    from difflib import get_close_matches  # only a mistake needs it
-
-    return next(iter(get_close_matches(word, known, 1, similarity)), "")
+    return next(iter(similar(word, known, 1, similarity)), "")
 
 
 def is_no_sql(argument: str) -> bool:

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace
 from datetime import datetime
-from difflib import get_close_matches
 from typing import Any
 
 import click
@@ -28,7 +27,7 @@ from ...render.json_text import json_of
 from ...sqltext.quoting import fold
 from ...system.progress import Throttle
 from ...system.shell_command import shell_command
-from ...wording import plural
+from ...wording import did_you_mean, plural, similar
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, Kind
@@ -183,10 +182,8 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
     elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
         bare_name = fold(table).rpartition(".")[2]  # the list shows DATABASE.TABLE, which may have been copied
-        similar = [repr(spelled[name]) for name in get_close_matches(bare_name, spelled)]
-        advice = "--summary lists the tables that were changed."
-        if similar:
-            advice = f"Did you mean {' or '.join(similar)}?"
+        near = [repr(spelled[name]) for name in similar(bare_name, spelled, most=3)]
+        advice = did_you_mean(near) or "--summary lists the tables that were changed."
         console.tell(
             "warning", f"there is no table {table!r}, and these entries changed no table of that name", shown=True
         )

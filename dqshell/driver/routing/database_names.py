@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from ...config import settings
 from ...system.shell_command import GIVEN, shell_command
-from ...wording import listed
+from ...wording import listed, similar
 from .cluster_cache import Databases, Remembered
 
 _MAX_NAMED_DATABASES = 10
@@ -19,12 +19,10 @@ def names_at(servers: Sequence[str]) -> list[str]:
 
 def which_databases(known: Iterable[str], wrong: str = "", most: int | None = _MAX_NAMED_DATABASES) -> str:
     """Sentences with the known names other than the `wrong` one, or else with the command that lists all."""
-    from difflib import get_close_matches  # only a mistake needs it
-
     if isinstance(directory := GIVEN.values.get("directory"), str):
         return f"`{shell_command('dqshell', 'inspect', '--', directory)}` lists the databases."
     names = [name for name in known if name != wrong]
     if not names:
         return f"Servers do not list their databases, but on a node, `{shell_command('dqshell', 'inspect')}` does."
-    guess = "".join(f"Did you mean {name!r}? " for name in get_close_matches(wrong, names, 1))
+    guess = "".join(f"Did you mean {name!r}? " for name in similar(wrong, names))
     return f"{guess}Databases known here: {listed(names, most)}."
