@@ -90,7 +90,7 @@ class Selection:
             return False
         if self.since is None or self.since.isdecimal():
             return int(self.since or 0) < log.first
-        return not log.ends or _read_time(self.since, now())[0] <= log.times[log.segment_of(log.first)]
+        return not log.ends or time_span(self.since, now())[0] <= log.times[log.segment_of(log.first)]
 
     def _steps(self, log: Log) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
         """Return the selected changes, or None if an archive has earlier entries that may be among them."""
@@ -165,7 +165,7 @@ class Selection:
         """The times between which to show entries."""
         begin, end = -inf, inf
         if self.since is not None and not self.since.isdecimal():
-            begin = _read_time(self.since, now())[0]
+            begin = time_span(self.since, now())[0]
         if self.until is not None and not (self.until.isdecimal() or _is_now(self.until)):
             end = _end_of_span(self.since, self.until)
         return begin, end
@@ -245,7 +245,7 @@ class Selection:
                 first = max(first, log.first)
             return log.check(first)
         # Only the last entry of a segment has a known time. So take all of the first segment that ends late enough.
-        begin = _read_time(self.since, now())[0]
+        begin = time_span(self.since, now())[0]
         end = next((end for end, time in zip(log.ends, log.times, strict=True) if time >= begin), log.last + 1)
         return max([log.first, *(index + 1 for index in log.ends if index < end)])
 
@@ -357,7 +357,7 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
     elif since.isdecimal():
         first = int(since) - 1
     else:
-        first = archive.entry_before(_read_time(since, now())[0])
+        first = archive.entry_before(time_span(since, now())[0])
 
     if until is None or _is_now(until):
         last = END_INDEX
@@ -384,7 +384,7 @@ def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
     """
     if text.isdecimal():
         return log.check(int(text)), ""
-    time = inf if _is_now(text) else _read_time(text, now())[0]
+    time = inf if _is_now(text) else time_span(text, now())[0]
     # The files tell which segments had ended by then. In the next one, the estimates for its entries decide.
     index = max(_written_by(log, time), log.first - 1)
     segment_end = min([end for end in log.ends if end > index], default=log.last)
@@ -428,7 +428,8 @@ def _is_now(text: str) -> bool:
     return text.strip().lower() == "now"
 
 
-def _read_time(text: str, now: float) -> tuple[float, float]:
+def time_span(text: str, now: float) -> tuple[float, float]:
+    """Read a time as `read_time` does, but raise InterfaceError."""
     try:
         return read_time(text, now)
     except (ValueError, OverflowError) as error:
@@ -437,12 +438,12 @@ def _read_time(text: str, now: float) -> tuple[float, float]:
 
 def _end_of_span(since: str | None, until: str) -> float:
     """Return the time that `until` means. From 02:10 to 02:20 is today, even if it is only 02:15."""
-    end = _read_time(until, now())[1]
+    end = time_span(until, now())[1]
     if since is None or since.isdecimal():
         return end
-    begin = _read_time(since, now())[0]
+    begin = time_span(since, now())[0]
     if end < begin and ":" in until:  # a time of day that is still to come was read as yesterday's
-        return _read_time(until, begin + SECONDS["d"])[1]
+        return time_span(until, begin + SECONDS["d"])[1]
     return end
 
 

@@ -17,8 +17,7 @@ from ..history.history import history
 from ..history.log import Log, open_newest
 from ..history.opened import FileNode, open_file, open_moment, session_on
 from ..history.reach import shown_time
-from ..history.selection import during, entry_of, estimate_notice, warning_if_later
-from ..history.times import read_time
+from ..history.selection import during, entry_of, estimate_notice, time_span, warning_if_later
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import scratch_database
@@ -71,10 +70,7 @@ class Source:
 
 def moment(text: str) -> float:
     """A time as people type it, in seconds since 1970. Raises InterfaceError."""
-    try:
-        return read_time(text, time())[0]
-    except (ValueError, OverflowError) as error:
-        raise InterfaceError(str(error)) from None
+    return time_span(text, time())[0]
 
 
 @contextmanager
