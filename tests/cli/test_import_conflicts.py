@@ -58,6 +58,15 @@ def test_only_the_columns_of_the_file_are_set_and_only_the_fitting_triggers_fire
     assert sql("SELECT name FROM sqlite_master WHERE name LIKE 'dqshell%'") == []
 
 
+@pytest.mark.parametrize("clause", ["", "ON CONFLICT FAIL"])
+def test_new_rows_before_the_first_duplicate_count_once(sql, load, clause):
+    sql(PEOPLE.format(clause))
+    new = " ".join(f",m{number},N" for number in range(200))
+    assert load(f"id,mail,name {new} ,a,A ,c,C").stderr == Facts("201 new", "1 updated")
+    assert load("id,mail,name ,d,D x,a,A", "ignore").stderr == Facts("1 new", "1 already there")
+    assert sql("SELECT count(*), max(id) FROM t") == ["204|204"]
+
+
 def test_json_keeps_what_a_record_leaves_out(sql, load):
     sql(PEOPLE.format(""))
     assert load('{"name":"Cy"} {"id":1,"age":null} {"mail":"b","name":"Bo"}').stderr == Facts("1 new", "2 updated")

@@ -16,8 +16,10 @@ Only a new row gets past the trigger. So the server's count of inserted rows is 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
+from ...errors import DataError, IntegrityError
 from ...sqltext.statement import Statement
 from ..node.connection import Connection
 from ..node.exchange import Patience
@@ -28,12 +30,14 @@ _VALUE = "dqshell_value_"
 
 
 class Merge(NamedTuple):
-    """What to do with each row. All fields are SQL.
+    """What to do with each row. Names are SQL.
 
     columns  those that the rows have values for
     updated  those of them that may be set in an existing row
     steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
              that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers
+
+    `may_try_insert`: no value is DEFAULT and the table has no triggers, so an INSERT either does the same or fails.
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """
@@ -42,6 +46,7 @@ class Merge(NamedTuple):
     columns: Sequence[str]
     updated: Sequence[str]
     steps: Callable[[Collection[int]], Sequence[str]]
+    may_try_insert: bool
 
 
 def incoming_value(place: int) -> str:
@@ -67,6 +72,11 @@ class MergeStatement(InsertStatement):
         return samples
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        if self._merge.may_try_insert:
+            # That is faster as long as all rows are new. The trigger goes on with the first pack that has failed.
+            with suppress(IntegrityError, DataError):
+                super().send(connection, Statement(statement.sql.replace("INTO", "OR ABORT INTO", 1)), reply_timeout)
+                return
         for pack in self._to_send:
             self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
         name = f"{_INCOMING}_{len(self._unused)}"  # other steps get another table

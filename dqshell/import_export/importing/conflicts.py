@@ -53,6 +53,7 @@ class Conflicts:
                 f"  CREATE UNIQUE INDEX {identifier(f'{target.name}_key')} ON {target.shown} (COLUMN);",
             )
         self._children = schema.foreign_keys_to(target.name)
+        self._has_triggers = any(entry.kind == "trigger" for entry in objects)
         self.has_ignoring_trigger = any(("(", "IGNORE") in pairwise(tokens(entry.sql)) for entry in objects)
         # A table's own ON CONFLICT would delete rows, or hide bad records. But OR ABORT also overrules the statements
         # in its triggers, so it is used only where it is needed.
@@ -101,7 +102,10 @@ class Conflicts:
         if self._plan.updates:
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
         ask(self._target.session, "PRAGMA temp_store=MEMORY")
-        return Merge(self._target.sql, list(map(quoted, columns)), updated, partial(self._steps, columns))
+        may_try_insert = not (self._has_triggers or self._plan.form.is_json)
+        return Merge(
+            self._target.sql, list(map(quoted, columns)), updated, partial(self._steps, columns), may_try_insert
+        )
 
     def _steps(self, columns: Sequence[str], unused: Collection[int]) -> list[str]:
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
