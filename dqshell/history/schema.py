@@ -46,7 +46,6 @@ class TableDecoder:
 
     def __init__(self, name: str, sql: str, page_size: int, encoding: int = 1) -> None:
         self.name = name
-        self.sql = sql
         self.page_size = page_size
         file, self._connection = scratch_database("mode=rw")
         self._pages = PageFile(file)

@@ -64,7 +64,6 @@ class EtcdCopy:
 
     keys: int = 0
     with_lifetime: int = 0  # how many of the keys expire
-    revision: int = 0  # etcd's revision after the copy
 
 
 def _base64(data: bytes) -> str:
@@ -142,16 +141,16 @@ class Etcd:
             raise OutcomeUnknown(message)
         return dict(answer)
 
-    def _count(self) -> tuple[int, int]:
-        """Return the number of all keys, and the revision."""
+    def _count(self) -> int:
+        """Return the number of all keys."""
         # For etcd, the range from a NUL to a NUL means all keys.
         answer = self._ask("kv/range", {"key": _base64(b"\0"), "range_end": _base64(b"\0"), "count_only": True})
-        return int(answer.get("count", 0)), int(dig(answer, "header", "revision") or 0)
+        return int(answer.get("count", 0))
 
     def copy(self, kine: Kine, progress: Callable[[str], None]) -> EtcdCopy:
         """Copy all current keys. Raises an Error that says how many keys were copied."""
         try:
-            present, _ = self._count()
+            present = self._count()
         except OutcomeUnknown as error:
             raise NodeUnreachable(f"cannot reach etcd: {error.message}") from None
         if present:
@@ -173,7 +172,7 @@ class Etcd:
             raise _unfinished(error, copied) from None
         finally:
             progress("")
-        present, copied.revision = self._count()
+        present = self._count()
         # Keys with a lifetime may have expired by now.
         if not copied.keys - copied.with_lifetime <= present <= copied.keys:
             raise PartlyDone(f"{copied.keys:,} keys were copied, but etcd has {present:,}", advice=_START_OVER)
