@@ -40,6 +40,15 @@ def test_a_header_with_another_name_gets_a_warning_and_the_options_for_it(run):
     assert run("-q import - books", stdin="3,Dracula\n").stderr == ""
 
 
+def test_such_a_header_stops_an_update(run):
+    assert run("'CREATE UNIQUE INDEX ids ON books(id)'").code == 0
+    line, records = "import - books --on-conflict update", "Title,No.\nUlysses,1\n"
+    done = run(line, stdin=records)
+    assert (done.code, run("export books").stdout) == (2, "1|Emma\n")
+    assert run(f"{line} {done.stderr.splitlines()[-1]}", stdin=records).code == 0
+    assert run("export books").stdout == "1|Ulysses\n"
+
+
 def test_a_file_and_a_table_go_to_the_configured_database(run):
     Path("staff").mkdir()
     Path("plain").write_text("2,Bob\n")
@@ -65,11 +74,15 @@ def test_a_database_may_have_the_name_of_a_file(run, database):
 
 
 @pytest.mark.parametrize("is_known", [False, True])
-def test_an_export_does_not_depend_on_the_databases_that_were_used(run, monkeypatch, is_known):
+def test_a_table_with_the_name_of_a_file_is_exported_in_any_home(run, monkeypatch, is_known):
     monkeypatch.setattr("dqshell.driver.routing.cluster_cache.Databases.has_anywhere", lambda *_: is_known)
     assert run("import people.csv --table sales.csv").code == 0
     assert run("export {database} sales.csv", DQSHELL_DATABASE="").stdout == "1|Ada\n"
     assert (run("export books out.csv").code, Path("out.csv").read_text()) == (0, "1,Emma\n")
+    done = run("export {database} sales.csv -f csv", DQSHELL_DATABASE="other", DQSHELL_CREATE="")
+    if not is_known:
+        done = run(suggested(done)[0], DQSHELL_DATABASE="other")
+    assert done.stdout.split() == ["1,Ada"]
 
 
 @pytest.mark.parametrize("words", ["books", "--table books", "{database}"])

@@ -67,6 +67,12 @@ def test_new_rows_before_the_first_duplicate_count_once(sql, load, clause):
     assert sql("SELECT count(*), max(id) FROM t") == ["204|204"]
 
 
+def test_digits_find_an_integer_in_a_key_without_a_type(sql, load):
+    sql("CREATE TABLE t(id PRIMARY KEY, x); INSERT INTO t VALUES (1, ''), (2, ''), ('2', '')")
+    assert load("id,x 1,a 2,b 01,c").stderr == Facts("1 new", "2 updated")
+    assert sql("SELECT quote(id), x FROM t") == ["1|a", "2|", "'2'|b", "'01'|c"]
+
+
 def test_json_keeps_what_a_record_leaves_out(sql, load):
     sql(PEOPLE.format(""))
     assert load('{"name":"Cy"} {"id":1,"age":null} {"mail":"b","name":"Bo"}').stderr == Facts("1 new", "2 updated")

@@ -382,9 +382,8 @@ def export(
     if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
         words, output = words[:-1], words[-1]
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
-    options = typed_options(call, "table", "query", "format", "headers", "private")
-    if output is not None:
-        options += ["-o", output]
+    other_options = typed_options(call, "table", "query", "format", "headers", "private")
+    options = other_options if output is None else [*other_options, "-o", output]
     named, table = _database_and_table(call, words, table, query, options)
     database = chosen_database(call, named, "export", *options, "--", "DATABASE", *words)
     _check_output(path, private, format)
@@ -403,7 +402,7 @@ def export(
         if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
             command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
             raise InterfaceError(f"there is no table {table}", advice=f"Type:\n  {command}")
-        _check_last_word(call, session, typed_words, table)
+        _check_last_word(call, session, typed_words, table, other_options)
         if table is None:
             export = partial(exporting.export_query, session, console, str(query), settings)
         else:
@@ -426,15 +425,24 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
     without_database = 1 if has_source else 2
     if len(words) != without_database:
         return len(words) > without_database
-    return words[-1] == "-" or (bool(call.database) and words[0] != call.database)
+    if words[-1] == "-":
+        return True
+    if not call.database or words[0] == call.database:
+        return False
+    if has_source or not is_database(call, words[0]):
+        return True
+    # Another known database keeps its meaning where TABLE FILE could only fail.
+    with call.session(call.database) as session:
+        return not session.is_missing() and TargetTable(session, words[0]).ordinary_columns() is not None
 
 
-def _check_last_word(call: Call, session: Session, words: Sequence[str], table: str | None) -> None:
+def _check_last_word(
+    call: Call, session: Session, words: Sequence[str], table: str | None, options: Sequence[str]
+) -> None:
     """If there is nothing to export, raise InterfaceError with the other reading of a word such as sales.csv."""
     if not words or not exporting.is_file_name(words[-1]):
         return
     *others, last = words
-    options = typed_options(call, "table", "query", "format", "headers", "private")
     is_empty = _is_empty(session)
     if not is_empty and (table is None or TargetTable(session, table).ordinary_columns() is not None):
         return
@@ -446,9 +454,9 @@ def _check_last_word(call: Call, session: Session, words: Sequence[str], table: 
         command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
         names = f"\n{call.which_databases(session.database)}" if is_empty else ""
         raise InterfaceError(problem, advice=f"A file needs -o before it:\n  {command}{names}")
-    if others == [table] and is_database(call, others[0]):
+    if others == [table]:
         command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
-        raise InterfaceError(problem, advice=f"If that is the database, run:\n  {command}")
+        raise InterfaceError(problem, advice=f"If {table!r} is the database, run:\n  {command}")
 
 
 def _database_and_table(

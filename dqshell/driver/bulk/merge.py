@@ -37,7 +37,7 @@ class Merge(NamedTuple):
     steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
              that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers
 
-    `may_try_insert`: no value is DEFAULT and the table has no triggers, so an INSERT either does the same or fails.
+    `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace.
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """

@@ -116,30 +116,28 @@ class ColumnChoice:
             return known, [first]
         if not _are_columns(names, known):
             if not self._plan.skip:
-                self._warn_of_header(first[0], names, known)
+                self._check_for_header(first[0], names, known)
             return known, [first]
         self._console.caveat("the first record names the columns, so it is not imported, as with -H")
         self.has_found_header = True
         return self._columns_named(known, names, source), []
 
-    def _warn_of_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
-        """Warn if at least half of the fields of the first row are names of columns."""
+    def _check_for_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
+        """Warn if at least half of the fields of the first row are names of columns. An update is refused."""
         columns = {fold(name): name for name, _ in known}
         if not fields or 2 * len(columns.keys() & map(fold, fields)) < len(fields):
             return
         unnamed = [name for name in columns.values() if fold(name) not in map(fold, fields)]
         other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(columns) else "NAME"
         names = ",".join(columns.get(fold(field), other) for field in fields)
-        warning = (
-            f"line {line} looks like a header, but does not match the columns of {self._table.shown}. "
-            "It is read as a row, and all fields go into the columns by position"
-        )
-        hint = (
-            "If it is a header, check the rows that this import writes. To read the file by its header, use:\n"
-            f"  {shell_command('--skip', '1', '--columns', names)}"
-        )
+        problem = f"line {line} looks like a header, but does not match the columns of {self._table.shown}"
+        way_on = f"To read the file by its header, use:\n  {shell_command('--skip', '1', '--columns', names)}"
+        if self._plan.updates:  # it would overwrite rows from the wrong fields
+            advice = f"If it is a row, name the columns with `--columns NAME,...`. {way_on}"
+            raise InterfaceError(f"{problem}, so nothing was imported", advice=advice)
+        warning = f"{problem}. It is read as a row, and all fields go into the columns by position"
         self._console.tell("warning", warning, shown=True)
-        self._console.tell("hint", hint, shown=True)
+        self._console.tell("hint", f"If it is a header, check the rows that this import writes. {way_on}", shown=True)
 
     def _columns_named(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
         """Return the columns with these names, or all columns if there are no names. Creates a missing table."""

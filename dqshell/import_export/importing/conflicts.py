@@ -28,6 +28,11 @@ _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON 
 _NEXT_RECORD = "SELECT RAISE(IGNORE)"
 
 
+def _as_integer(text: str) -> str:
+    """The SQL for the integer that is written exactly as this text, or else for the text."""
+    return f"CASE CAST({text} AS INTEGER) || '' WHEN {text} THEN CAST({text} AS INTEGER) ELSE {text} END"
+
+
 class Conflicts:
     """The table of an import with --on-conflict. Raises InterfaceError if it has no key."""
 
@@ -102,7 +107,7 @@ class Conflicts:
         if self._plan.updates:
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
         ask(self._target.session, "PRAGMA temp_store=MEMORY")
-        may_try_insert = not (self._has_triggers or self._plan.form.is_json)
+        may_try_insert = not (self._has_triggers or self._plan.form.is_json or any(map(self._untyped, keys)))
         return Merge(
             self._target.sql, list(map(quoted, columns)), updated, partial(self._steps, columns), may_try_insert
         )
@@ -117,12 +122,21 @@ class Conflicts:
                 match += "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
             changes = self._changes(key, given) if self._plan.updates else {}
             steps += self._steps_for_existing_row(match, changes)
+            if integers := {name: _as_integer(given[name]) for name in self._untyped(key)}:
+                steps += self._steps_for_existing_row(self._keys.match(key, new_row | integers), changes)
         names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
         if self.has_ignoring_trigger:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return steps
+
+    def _untyped(self, key: Key) -> list[str]:
+        """The columns of a key in which the text '1' of a csv file does not find the integer 1 by itself."""
+        if not self._plan.form.has_only_texts:
+            return []
+        untyped = {column.name for column in self._table.columns if column.type.upper() in ("", "ANY")}
+        return [name for name in key.columns if name in untyped]
 
     def _new_row(self, given: dict[str, str]) -> dict[str, str]:
         """The value of each column if the record is inserted."""
