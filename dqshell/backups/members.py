@@ -29,6 +29,7 @@ from ..wording import listed
 from . import member_edits
 from .certificate_edits import CertificateEdits
 from .member_readback import edit_and_check
+from .obstacles import refusal
 from .reloading import Reloading
 from .restore import content_of
 from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
@@ -90,7 +91,7 @@ class MemberCheck:
             return
         live = self._read_live()
         if live is None or list(map(identity, live.members)) != list(map(identity, self._compared)):
-            raise _refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
+            raise refusal(f"the members of {self._application.title} have changed in the meantime", "Try again.")
 
     def _read_live(self) -> Roster | None:
         """Only the members that run this cluster's nodes. So a copy in a sandbox has none, and gives None."""
@@ -125,7 +126,7 @@ class MemberCheck:
         application, file = self._application, self._source.name
         saved = read_roster(self._source.query, application)
         if saved is None or not saved.members:
-            raise _refusal(
+            raise refusal(
                 f"{file} has no list of the members of {application.title}, which could not start with it",
                 f"Name a backup of {application.database}.{self._how_to_look()}",
             )
@@ -137,7 +138,7 @@ class MemberCheck:
             raise self._lacks(joined, saved, unpaired)
         for member in unpaired:
             if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
-                raise _refusal(
+                raise refusal(
                     f"the member {_named(taken)} has the name or the address that another one has in {file}",
                     self._how_to_rebuild(saved),
                 )
@@ -162,7 +163,7 @@ class MemberCheck:
             theirs = max((saved.schema,), saved.oldest_release[:1])
         if ours and theirs > ours:
             title = self._application.title
-            raise _refusal(
+            raise refusal(
                 f"{self._source.name} is from a newer release of {title}, so these members could not start with it",
                 f"Upgrade {title} on all members, and run the restore again.",
             )
@@ -179,7 +180,7 @@ class MemberCheck:
             certificates = CertificateEdits(identities, live.trust, self._source, saved)
             edits["certificates"] = list(certificates.replace(live, pairs))
         elif not live.certificates.keys() <= saved.certificates.keys():
-            raise _refusal(
+            raise refusal(
                 f"{file} lacks the members' certificates, and its release of {title} keeps them in another form",
                 "Build the cluster with the release that made the backup, restore it there, and upgrade afterwards.",
             )
@@ -211,11 +212,11 @@ class MemberCheck:
             names = listed([member.name for member in saved.members if not member.is_pending])
             advice += f" If a name is in the way, build the cluster again with the members {names}."
         what = f"the members of {self._application.title} cannot keep their identities with {self._source.name}"
-        return _refusal(f"{what}: {fault}", advice + self._how_to_look())
+        return refusal(f"{what}: {fault}", advice + self._how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
-            raise _refusal(
+            raise refusal(
                 f"{self._source.name} has another name, address, id or certificate for {_named(changed)}, so the "
                 f"members of {self._application.title} may refuse each other",
                 self._without_identities(),
@@ -225,10 +226,10 @@ class MemberCheck:
         application = self._application
         what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
         if not application.identities:
-            return _refusal(f"{what}. Such a member may never start again", self._without_identities())
+            return refusal(f"{what}. Such a member may never start again", self._without_identities())
         what += ". Such a member would never start again"
         if unpaired == saved.members:
-            return _refusal(what, self._how_to_rebuild(saved))
+            return refusal(what, self._how_to_rebuild(saved))
         advice = (
             "Use a newer backup, or remove each such member, restore, and let it join again. To remove it, export "
             "and delete its instances, go to another member, and run:"
@@ -236,7 +237,7 @@ class MemberCheck:
         advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
         if gone := [member.name for member in unpaired if not member.is_pending]:
             advice += f"\nIf it has taken the place of {' or '.join(gone)}, rename it to that instead."
-        return _refusal(what, advice)
+        return refusal(what, advice)
 
     def _how_to_rebuild(self, saved: Roster) -> str:
         if not self._application.identities:
@@ -259,7 +260,3 @@ class MemberCheck:
 
 def _named(members: Sequence[Listed]) -> str:
     return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])
-
-
-def _refusal(what: str, advice: str) -> Refused:
-    return Refused(what, advice=f"Nothing was restored. {advice}")

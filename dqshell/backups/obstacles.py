@@ -37,6 +37,10 @@ ONLY_A_PART = Obstacle(
 )
 
 
+def refusal(what: str, advice: str) -> Refused:
+    return Refused(what, advice=f"Nothing was restored. {advice}")
+
+
 def check_restorable(path: str, name: str = "") -> None:
     """Raise Error if no server can get this file from this machine. `name`: what to call it, if not by its path."""
     obstacle = find_obstacle(path)

@@ -86,8 +86,8 @@ def test_a_dropped_table_comes_back_whole_and_its_emptied_child_is_named(live, b
     live.begin(LIBRARY)
     live.change("DROP TABLE books")
     done = live.restore("BOOKS", '"books"', options=())
-    assert (done.code, done.stdout, done.stderr) == (0, Facts("missing", "2 rows"), Facts("loans", "1 row", "3"))
-    assert live.restore("loans").code == 0
+    assert (done.code, done.stdout, done.stderr) == (0, Facts("missing", "2 rows"), Facts("cascaded into loans"))
+    assert within(*commands_in(done.stderr)[0], "--yes").code == 0
     assert live.everything() == in_file("saved.db")
 
 
@@ -116,6 +116,31 @@ def test_the_command_in_a_refusal_restores_the_other_table_too(live):
     assert live.everything() == before
     assert within(*commands_in(done.stderr)[0], "--yes").code == 0
     assert live.everything() == {**in_file("saved.db"), "rows of audit": before["rows of audit"]}
+
+
+def test_that_command_names_all_tables_that_are_needed(live):
+    live.begin("""CREATE TABLE people (id PRIMARY KEY); CREATE TABLE "order" (id PRIMARY KEY REFERENCES people);
+        CREATE TABLE "order items" (id REFERENCES "order")""")
+    live.change(";".join(f"INSERT INTO '{table}' VALUES (1)" for table in ("people", "order", "order items")))
+    done = live.restore("people")
+    assert (done.code, done.stderr) == (7, Facts('rows of "order" would', '"order" and "order items" too'))
+    assert (within(*commands_in(done.stderr)[0], "--yes").code, live.everything()) == (0, in_file("saved.db"))
+
+
+def test_a_database_is_not_created_in_silence(live):
+    make(Path("saved.db"), LIBRARY)
+    assert live.restore("audit", options=["-q"]).stderr == Facts("warning", "no database", live.name)
+
+
+def test_a_member_that_has_joined_since_does_not_lose_its_rows(live):
+    join = "INSERT INTO nodes (name, address, schema) VALUES ('m{0}', 'm{0}.invalid:1', 66)"
+    live.begin(f"{COMMON} {CERTIFICATES} {join.format(1)}")
+    live.change(f"{join.format(2)}; INSERT INTO instances VALUES (1, 'c1', 2)")
+    done = live.restore("instances")
+    assert (done.code, done.stderr) == (7, Facts("m2", "would be lost"))
+    live.change("DROP TABLE instances")
+    done = live.restore("instances")
+    assert (done.code, done.stderr) == (0, Facts("warning", "m2", "no rows"))
 
 
 def test_what_dangled_before_is_no_obstacle(live):
@@ -219,7 +244,7 @@ def test_no_suggested_command_replaces_the_whole_database(live, monkeypatch):
     monkeypatch.setattr(TableLoading, "swap", lose_the_leader)
     for arguments in ["saved.db"], [live.name, "saved.db"], ["saved.db", live.name]:
         done = live.dqshell("restore", "--force", "--yes", "--table", "books", *arguments)
-        assert "--table books" in done.stderr.splitlines()[-1]
+        assert "dqshell restore --force --table books" in done.stderr
 
 
 @pytest.mark.slow

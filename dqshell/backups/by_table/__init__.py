@@ -5,6 +5,7 @@ virtual      which tables belong to a virtual table, or feed one
 application  which tables an application cannot get back alone, and when it needs a restart
 rehearsal    whether the rows fit the present constraints, and how large they are
 references   whether a foreign key would dangle
+cascades     which other tables the same mistake may have reached
 loading      the work inside the transactions
 restore      the plan, and what the user is told about it
 """

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from difflib import get_close_matches
 
 from ...errors import ProgrammingError, Refused
+from ...render.literals import identifier
 from ...sqltext.quoting import fold, folded_name, quoted
 from ...sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
-from ...wording import listed
+from ...wording import did_you_mean, listed, similar
+from ..obstacles import refusal
 from ..sqlite_file import SqliteFile, StoredTable
 from . import virtual
 
@@ -39,8 +40,9 @@ class ChosenTable:
         return [item for item in self.live or self.saved if item.kind in kinds]
 
 
-def refusal(what: str, advice: str) -> Refused:
-    return Refused(what, advice=f"Nothing was restored. {advice}")
+def named(*tables: str) -> str:
+    """Tables in a message, from which a name may be copied into SQL."""
+    return listed([identifier(table) for table in tables])
 
 
 def objects_of(table: str, objects: Iterable[SchemaObject]) -> list[SchemaObject]:
@@ -70,11 +72,11 @@ def _no_such_table(source: SqliteFile, name: str) -> ProgrammingError | Refused:
         return refusal(f"{name} is an internal table, which cannot be restored alone", "Name one of your own.")
     if other := source.schema.find(name):
         return ProgrammingError(f"the {other.kind} {other.name} of {source.name} is not a table, and has no rows")
-    names = {fold(table.name): table.name for table in source.tables if not table.is_shadow}
+    names = {fold(table.name): named(table.name) for table in source.tables if not table.is_shadow}
     if "," in name:
         advice = "Repeat --table for each table."
-    elif similar := get_close_matches(fold(name), names, 1):
-        advice = f"Did you mean {names[similar[0]]}?"
+    elif near := similar(fold(name), names):
+        advice = did_you_mean([names[near[0]]])
     else:
         advice = f"It has {listed(list(names.values()), _MAX_LISTED_NAMES) or 'no tables'}."
     return ProgrammingError(f"{source.name} has no table {name!r}", advice=advice)
@@ -103,14 +105,14 @@ class Comparison:
 
     def _refuse_virtual(self, table: StoredTable, its_objects: Sequence[SchemaObject]) -> None:
         if table.is_virtual:
-            raise refusal(f"{table.name} is a virtual table, whose data is in other tables", _WHOLE_INSTEAD)
+            raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", _WHOLE_INSTEAD)
         if table.is_shadow:
-            raise refusal(f"{table.name} holds only a part of the data of a virtual table", _WHOLE_INSTEAD)
+            raise refusal(f"{named(table.name)} holds only a part of the data of a virtual table", _WHOLE_INSTEAD)
         fed = virtual.with_content_from(table.name, self._live_objects)
         fed |= virtual.written_by(its_objects, self._live_objects + self._saved_objects)
         if fed:
             raise refusal(
-                f"{table.name} feeds the virtual table {listed(sorted(fed))}, which would no longer match it",
+                f"{named(table.name)} feeds the virtual table {named(*sorted(fed))}, which would no longer match it",
                 _WHOLE_INSTEAD,
             )
 
@@ -118,13 +120,13 @@ class Comparison:
         """A table that was renamed has kept the names of its indexes and triggers."""
         needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # only triggers have names of their own
         taken = [
-            f"the {item.kind} {item.name}" + (f" of {item.table}" if item.table != item.name else "")
+            f"the {item.kind} {named(item.name)}" + (f" of {named(item.table)}" if item.table != item.name else "")
             for item in self._live_objects
             if (item.kind == "trigger", fold(item.name)) in needed
         ]
         if taken:
             raise refusal(
-                f"{table} cannot be created, because {self._database} already has {listed(taken)}",
+                f"{named(table)} cannot be created, because {self._database} already has {listed(taken)}",
                 "If the table was renamed, rename it back. Otherwise, free these names first.",
             )
 
@@ -132,10 +134,10 @@ class Comparison:
         """Those to copy into an existing table. Their order does not matter."""
         saved, live = self._source.schema.table(table.name), SchemaReader(self._live).table(table.name)
         if saved is None or live is None:
-            raise refusal(f"{table.name} has just been dropped", "Try again.")
+            raise refusal(f"{named(table.name)} has just been dropped", "Try again.")
         if differences := list(self._differences(saved, live)):
             raise refusal(
-                f"the columns of {table.name} differ: {'; '.join(differences)}",
+                f"the columns of {named(table.name)} differ: {'; '.join(differences)}",
                 "Give the table its present columns in a copy of the file, with sqlite3, and restore from that copy.",
             )
         if saved.hidden_rowid and not live.hidden_rowid:

@@ -13,7 +13,7 @@ from ...sqltext.schema import Query, SchemaReader
 from ..loading import Loading
 from ..staging import Staging
 from ..unfinished import restore_command
-from .choice import ChosenTable, count_rows, objects_of
+from .choice import ChosenTable, count_rows, named, objects_of
 
 
 class TableLoading(Loading):
@@ -35,7 +35,8 @@ class TableLoading(Loading):
         for table in self._chosen:
             if {item.sql for item in objects_of(table.name, objects)} != {item.sql for item in table.live}:
                 raise Refused(
-                    f"the definition of {table.name} has changed in the meantime", advice="Look at it, then try again."
+                    f"the definition of {named(table.name)} has changed in the meantime",
+                    advice="Look at it, then try again.",
                 )
 
     def replace_at_once(self) -> None:

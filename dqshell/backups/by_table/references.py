@@ -35,18 +35,16 @@ class Reference(NamedTuple):
 
 
 class References:
-    """The foreign keys from and to the `chosen` tables, of which some are `missing` in the database.
+    """The foreign keys from and to the `chosen` tables.
 
-    `saved` queries the file, and `live` the database. Names are folded. Methods raise what those raise.
+    `saved` queries the file, and `live` the database. Methods raise what those raise.
     """
 
-    def __init__(
-        self, saved: Query, live: Query, chosen: Collection[str], missing: Collection[str], is_all_utf8: bool
-    ) -> None:
+    def __init__(self, saved: Query, live: Query, chosen: Collection[str], is_all_utf8: bool) -> None:
         self._saved = saved
         self._live = live
-        self._chosen = chosen
-        self._missing = missing
+        self._chosen = set(map(fold, chosen))
+        self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
         self._literal = _EXACT_LITERAL if is_all_utf8 else _LITERAL
         self._tolerated: dict[Reference, Values] = {}
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from ...sqltext.quoting import quoted
+from ..obstacles import refusal
 from ..sqlite_file import EditRejected, SqliteFile
 from ..trial import as_temporary
-from .choice import ChosenTable, refusal
+from .choice import ChosenTable, named
 
 
 def has_new_constraints(table: ChosenTable) -> bool:
@@ -30,7 +31,7 @@ def rehearse(source: SqliteFile, table: ChosenTable) -> int:
         return source.bytes_in_use("temp")
     except EditRejected as error:
         raise refusal(
-            f"{table.name} keeps its present definition, which rejects a row of {source.name}: {error.message}",
+            f"{named(table.name)} keeps its definition, which rejects a row of {source.name}: {error.message}",
             "Correct such rows in a copy of the file, with sqlite3, and restore from that copy.",
         ) from None
     finally:

@@ -9,14 +9,16 @@ from ...errors import Error, Refused
 from ...sqltext.quoting import fold
 from ...sqltext.schema import Query, SchemaReader
 from ...system.progress import ReportProgress
-from ...wording import counted, listed
+from ...wording import counted, listed, plural
 from .. import restore
 from ..contents import UTF8, Contents
+from ..obstacles import refusal
 from ..restoring_session import RestoringSession
 from ..sqlite_file import SqliteFile
 from ..unfinished import restore_command
 from .application import ApplicationCheck
-from .choice import ChosenTable, Comparison, count_rows, find_tables, refusal
+from .cascades import tables_with_losses
+from .choice import ChosenTable, Comparison, find_tables, named
 from .loading import TableLoading
 from .references import Reference, References
 from .rehearsal import has_new_constraints, rehearse
@@ -48,7 +50,7 @@ class TableRestore(restore.Restore):
         self._names = [table.name for table in self.chosen]
         existing = [table for table in self.chosen if table.exists]
         if existing and not force:
-            tables = listed([f"{table.name} ({counted(table.rows_before, 'row')})" for table in existing])
+            tables = listed([f"{named(table.name)} ({counted(table.rows_before, 'row')})" for table in existing])
             raise refusal(f"{session.database} already has {tables}", "With --force, these rows are replaced.")
         self._sizes = [self._size_of(table, progress) for table in self.chosen]
         objects = [item for table in self.chosen for item in table.objects("index", "trigger")]
@@ -58,22 +60,18 @@ class TableRestore(restore.Restore):
         super().__init__(source, contents, session, [table.name for table in existing], force=False)
         if self.no_swap:
             raise refusal(
-                f"{listed(self.replaces)} cannot be replaced in one step: {self.no_swap}",
+                f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}",
                 "Restore the whole file, without --table. Or make a backup, delete the present rows after "
                 "`PRAGMA foreign_keys=OFF`, which still fires their triggers, and try again.",
             )
         if not self.in_batches:
             self.unfinished = []  # it needs no room, so it need not disturb another restore
         progress("checking the foreign keys")
-        references = References(
-            source.query,
-            self._live,
-            chosen=[fold(name) for name in self._names],
-            missing=[fold(table.name) for table in self.chosen if not table.exists],
-            is_all_utf8=contents.encoding == self._encoding == UTF8,
-        )
-        self._refuse_dangling(references.would_dangle())
-        self.loading = TableLoading(self.loading, self.chosen, lambda: self._refuse_dangling(references.dangle_now()))
+        self._is_all_utf8 = contents.encoding == self._encoding == UTF8
+        self._references = References(source.query, self._live, self._names, self._is_all_utf8)
+        if dangling := self._references.would_dangle():
+            raise refusal(self._describe(dangling), self._how_to_mend(dangling))
+        self.loading = TableLoading(self.loading, self.chosen, self._check_references)
 
     def _choose(self, name: str) -> ChosenTable:
         if objection := self._application.objection(name):
@@ -85,14 +83,14 @@ class TableRestore(restore.Restore):
         source = self.source
         if source.size <= restore.MAX_ONE_TRANSACTION_BYTES and not has_new_constraints(table):
             return source.size
-        progress(f"looking at {table.name}")
+        progress(f"looking at {named(table.name)}")
         try:
             return rehearse(source, table)
         except Refused:
             raise
         except Error as error:
             if has_new_constraints(table):
-                self._unchecked.append(f"did not check that {table.name} still accepts these rows: {error.message}")
+                self._unchecked.append(f"did not check that {named(table.name)} accepts these rows: {error.message}")
             return source.size
 
     def _replaced_size(self) -> int:
@@ -100,20 +98,32 @@ class TableRestore(restore.Restore):
         sizes = zip(self.chosen, self._sizes, strict=True)
         return min(self._old_size, sum(size * table.rows_before // (table.stored.count or 1) for table, size in sizes))
 
-    def _refuse_dangling(self, keys: Sequence[Reference]) -> None:
-        if not keys:
-            return
-        pairs = dict.fromkeys((self._spelled(key.child), self._spelled(key.parent)) for key in keys)
-        what = "; ".join(f"rows of {child} would refer to rows that {parent} lacks" for child, parent in pairs)
-        chosen = set(map(fold, self._names))
-        others = list(dict.fromkeys(name for pair in pairs for name in pair if fold(name) not in chosen))
+    def _check_references(self) -> None:
+        if dangling := self._references.dangle_now():
+            raise refusal(self._describe(dangling), "A program may have written meanwhile. Try again to learn more.")
+
+    def _describe(self, dangling: Sequence[Reference]) -> str:
+        pairs = dict.fromkeys((self._spelled(key.child), self._spelled(key.parent)) for key in dangling)
+        return "; ".join(f"rows of {named(one)} would refer to rows that {named(other)} lacks" for one, other in pairs)
+
+    def _how_to_mend(self, dangling: Sequence[Reference]) -> str:
+        """Name the tables to restore with the chosen ones, and also those that these need in turn."""
         by_hand = "Change the rows that refer to them first, or restore the whole file, without --table."
-        if not others:
-            raise refusal(what, f"That foreign key is newer than {self.source.name}. {by_hand}")
-        if obstacle := next(filter(None, map(self._obstacle_to, others)), ""):
-            raise refusal(what, f"You cannot add {listed(others)}, because {obstacle}. {by_hand}")
+        others: list[str] = []
+        while dangling:
+            involved = {name for key in dangling for name in (key.child, key.parent)}
+            further = sorted(map(self._spelled, involved.difference(map(fold, self._names + others))))
+            if not further:
+                return f"A foreign key is newer than {self.source.name}. {by_hand}"
+            others += further
+            if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
+                return f"You cannot add {named(*others)}, because {obstacle}. {by_hand}"
+            dangling = References(self.source.query, self._live, self._names + others, self._is_all_utf8).would_dangle()
+        return f"To restore {named(*others)} too, {self._how_to_add(others)}"
+
+    def _how_to_add(self, others: list[str]) -> str:
         command = restore_command(self.source.origin, self.database, self._names + others)
-        raise refusal(what, f"To restore {listed(others)} too, and lose any later changes there, run:\n  {command}")
+        return f"and lose any later changes there, run:\n  {command}"
 
     def _spelled(self, folded: str) -> str:
         return self._in_file[folded].name if folded in self._in_file else folded
@@ -121,7 +131,7 @@ class TableRestore(restore.Restore):
     def _obstacle_to(self, name: str) -> str:
         """Why this table cannot be restored with the chosen ones; "" if it can."""
         if fold(name) not in self._in_file:
-            return f"{self.source.name} has no table {name}"
+            return f"{self.source.name} has no table {named(name)}"
         try:
             self._choose(name)
         except Refused as error:
@@ -132,7 +142,7 @@ class TableRestore(restore.Restore):
         return f"{self.row_counts()} will be restored from {self.source.name} into {self.database}"
 
     def row_counts(self) -> str:
-        return listed([f"{table.name} ({_before_and_after(table)})" for table in self.chosen])
+        return listed([f"{named(table.name)} ({_before_and_after(table)})" for table in self.chosen])
 
     def steps(self) -> Iterator[str]:
         if self.in_batches:
@@ -153,30 +163,16 @@ class TableRestore(restore.Restore):
         present.update(map(fold, self._names))
         for table in self.chosen:
             kept = {fold(item.name) for item in table.objects("table", "index", "trigger")}
-            if lacking := [f"the {item.kind} {item.name}" for item in table.saved if fold(item.name) not in kept]:
-                yield f"{table.name} keeps its definition, so it does not get {listed(lacking)} of {self.source.name}"
+            lacking = [f"the {item.kind} {named(item.name)}" for item in table.saved if fold(item.name) not in kept]
+            if lacking:
+                yield f"{named(table.name)} keeps its definition, so it does not get {listed(lacking)} back"
             if absent := sorted(map(self._spelled, trigger_targets(table.objects("trigger")) - present)):
-                yield f"a trigger of {table.name} will fail as long as {self.database} lacks {listed(absent)}"
-        yield from self._emptied_children()
-
-    def _emptied_children(self) -> Iterator[str]:
-        """The mistake that has deleted rows of a chosen table may have cascaded."""
-        keys = [key for key in SchemaReader(self._live).foreign_keys() if key.on_delete == "CASCADE"]
-        seen = set(map(fold, self._names))
-        parents = [table.name for table in self.chosen if table.rows_before < table.stored.count]
-        for parent in parents:  # which grows meanwhile
-            for key in keys:
-                child = self._in_file.get(fold(key.table))
-                if child is None or fold(key.parent) != fold(parent) or fold(child.name) in seen:
-                    continue
-                seen.add(fold(child.name))
-                rows = count_rows(self._live, child.name)
-                if rows < child.count:
-                    parents.append(child.name)
-                    yield (
-                        f"{child.name} is not restored. It has {counted(rows, 'row')}, but {child.count:,} in "
-                        f"{self.source.name}, and deletions in {parent} cascade into it"
-                    )
+                yield f"a trigger of {named(table.name)} will fail as long as {self.database} lacks {named(*absent)}"
+        if others := tables_with_losses(self.source.query, self._live, self.chosen):
+            text = f"deletions may have cascaded into {named(*others)}, which this does not restore"
+            if not any(map(self._obstacle_to, others)):
+                text += f". To include {plural(len(others), 'it', 'them')}, {self._how_to_add(others)}"
+            yield text
 
 
 def _queries_of(session: Session) -> Query:

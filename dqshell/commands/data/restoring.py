@@ -10,12 +10,12 @@ from tempfile import mkdtemp
 from time import gmtime, strftime
 
 from ...backups import backup, piping, restore
-from ...backups.by_table.choice import find_tables, refusal
+from ...backups.by_table.choice import find_tables
 from ...backups.by_table.restore import TableRestore
 from ...backups.companions import manifest_of
 from ...backups.compressed import beginning_of, unpacked
 from ...backups.members import MemberCheck
-from ...backups.obstacles import check_restorable
+from ...backups.obstacles import check_restorable, refusal
 from ...backups.sql_dump import refuse_sql_dump
 from ...backups.sqlite_file import SqliteFile
 from ...backups.unfinished import restore_command
@@ -75,10 +75,12 @@ def restore_tables(call: Call, file: str, database: str, tables: Sequence[str], 
         _refuse_kine(source, tables)
         is_backup = _is_backup(source, file)
         plan = TableRestore(session, source, tables, force, is_backup, console.progress)
+        if is_new := session.is_new():  # otherwise, a mistyped name would look just like a dropped table
+            console.warning(f"there is no database {database!r}, so this creates it. {call.which_databases(database)}")
         _announce(console, plan, "each chosen table")
         if dry_run:
             return _dry_run(console, session, plan, file)
-        _confirm(console, session, plan, is_backup)
+        _confirm(console, session, plan, is_backup, may_be_mistyped=is_new)
         plan.prepare()
         # Without commit tokens, a failover could leave an unknown outcome, which is hard to tell from rows alone.
         with Tokens(session):
@@ -104,9 +106,12 @@ def _announce(console: Console, plan: restore.Restore, replaced: str) -> None:
         console.notice(notice)
 
 
-def _confirm(console: Console, session: Session, plan: restore.Restore, is_backup: bool) -> None:
+def _confirm(
+    console: Console, session: Session, plan: restore.Restore, is_backup: bool, may_be_mistyped: bool = False
+) -> None:
     # The values in a backup were in a cluster before; those of another file may be a new danger.
-    if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
+    is_doubtful = may_be_mistyped or (plan.contents.harmful and not is_backup)
+    if plan.replaces or (is_doubtful and console.can_confirm):
         confirm_for_database(str(plan), console, session)
 
 

@@ -86,6 +86,8 @@ def main() -> int:
     scenes = [partial(failover.play, fault=fault, random=random) for fault in faults]
     faults = islice(cycle(FAULTS), options.imports)
     scenes += [partial(updating_import.play, fault=fault, random=random) for fault in faults]
+    for number, fault in enumerate(islice(cycle(FAULTS), options.tables)):
+        scenes.append(partial(table_restore.play, fault=fault, random=random, is_large=number % 2 == 1))
     scenes += [partial(rolling_restart.play, is_slow=left == 1) for left in range(options.restarts, 0, -1)]
     print(f"seed {options.seed}: {shlex.join(program)}", flush=True)
     findings: list[Finding] = []
