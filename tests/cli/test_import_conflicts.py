@@ -95,10 +95,16 @@ def test_bad_records_stay_bad_whatever_the_table_declares(sql, load, clause):
 @pytest.mark.parametrize("action", ["CASCADE", "SET NULL", "NO ACTION"])
 def test_nothing_cascades(sql, load, action):
     sql(PEOPLE.format(""))
-    sql(f"CREATE TABLE child(id REFERENCES t ON DELETE CASCADE ON UPDATE {action}); INSERT INTO child VALUES (1)")
-    done = load("id,mail 1,z 8,z 9,b", "update", "--on-error", "skip")
+    sql(f"CREATE TABLE child(mail REFERENCES t(mail) ON UPDATE {action}); INSERT INTO child VALUES ('a')")
+    done = load("id,mail 1,a 1,z 2,y", "update", "--on-error", "skip")
     assert done.stderr == Facts("line 3", "2 updated", "1 rejected")
-    assert (sql(), sql("SELECT * FROM child")) == (["1|z|Ada|36", "9|b|Bob|50"], ["1"])
+    assert (sql(), sql("SELECT * FROM child")) == ([ADA, "2|y|Bob|50"], ["a"])
+
+
+def test_a_record_with_another_id_does_not_replace_a_row(sql, load):
+    sql(PEOPLE.format(""))
+    done = load("id,mail,name 3,b,Cy")
+    assert (done.code, done.stderr, sql()) == (1, Facts("line 2", "another id", "same mail"), [ADA, BOB])
 
 
 def test_a_row_that_a_trigger_ignores_is_not_new(sql, load):

@@ -58,6 +58,10 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "`import FILE TABLE` was refused with a configured database, although the usage offered it.",
+        {"a767664": "test_a_corrected_import_fills_the_table_that_was_meant"},
+    ),
+    Difference(
         "A restore did not say that LXD, Incus and Juju go on with what they have in memory.",
         {
             "a767664": """test_a_restore_undoes_damage_to_the_certificates test_the_same_cluster_gets_exactly_the_file

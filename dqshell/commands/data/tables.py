@@ -161,7 +161,8 @@ def import_(
     With --on-conflict, the file must have all columns of the primary key, or of a unique index. A record with the same
     values there as a row is a duplicate; NULL equals nothing. ignore skips duplicates, and no other bad record. update
     sets the file's columns in that row, and keeps the others, also those that an object of JSON leaves out. Nothing is
-    deleted. A record is bad if it matches two rows, or would change a value that a foreign key refers to.
+    deleted. A record is bad if it matches two rows, or would change a primary key, or a value that a foreign key
+    refers to.
 
     Rows are committed in batches. Each batch is applied exactly once, even if the leader changes. For that, the
     database has a table dqshell_sessions during the import.

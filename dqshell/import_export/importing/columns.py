@@ -128,7 +128,7 @@ class ColumnChoice:
         if not fields or 2 * len(columns.keys() & map(fold, fields)) < len(fields):
             return
         unnamed = [name for name in columns.values() if fold(name) not in map(fold, fields)]
-        other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(columns) else "NAME"
+        other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(columns) else "COLUMN"
         names = ",".join(columns.get(fold(field), other) for field in fields)
         problem = f"line {line} looks like a header, but does not match the columns of {self._table.shown}"
         way_on = f"To read the file by its header, use:\n  {shell_command('--skip', '1', '--columns', names)}"

@@ -33,6 +33,16 @@ def _as_integer(text: str) -> str:
     return f"CASE CAST({text} AS INTEGER) || '' WHEN {text} THEN CAST({text} AS INTEGER) ELSE {text} END"
 
 
+def _same_id(column: str, value: str, key: Key) -> str:
+    """The SQL for a column of the primary key, in a row that this key has found. An empty value keeps the old one.
+
+    With another id, the record is another thing that merely shares a value such as 'n/a', and would replace the row.
+    """
+    reason = text_literal(f"a row with another {column} has the same {' and '.join(key.columns)}")
+    old = quoted(column)
+    return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
+
+
 class Conflicts:
     """The table of an import with --on-conflict. Raises InterfaceError if it has no key."""
 
@@ -44,7 +54,7 @@ class Conflicts:
         if table is None:
             raise InterfaceError(
                 f"--on-conflict needs a table with a key, but there is no table {target.shown}",
-                advice="Create it first, with a primary key or a unique column.",
+                advice="Name an existing one with --table, or create it with a primary key or a unique column.",
             )
         objects = schema.objects(table=target.name)
         if not any(entry.is_stored_table for entry in objects):
@@ -150,8 +160,8 @@ class Conflicts:
             if key.fixes(name):
                 continue
             changes[name] = self._unless_absent(value, quoted(name))
-            if name in self._table.primary_key:  # a record with an empty id leaves the choice to the table
-                changes[name] = f"ifnull({changes[name]}, {quoted(name)})"
+            if name in self._table.primary_key:
+                changes[name] = _same_id(name, changes[name], key)
         return changes
 
     def _unless_absent(self, value: str, otherwise: str) -> str:
