@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from ..driver import Session, Value
+from ..driver.routing.database_names import which_databases
 from ..errors import ProgrammingError
 from ..system.interrupts import raise_if_interrupted
 from .values import MAX_VALUE_BYTES
@@ -91,9 +92,10 @@ class Kine:
             return
         if shown:
             raise ProgrammingError(f"{shown} has no table kine of Kubernetes")
+        others = which_databases(session.known_databases, session.database)
         raise ProgrammingError(
             f"the database {session.database!r} has no table kine of Kubernetes",
-            advice="If Kubernetes uses another database, name it with --database.",
+            advice=f"If Kubernetes uses another database, name it with --database. {others}",
         )
 
     def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:

@@ -175,7 +175,7 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
             yield NextStep("When it has caught up, run", shell_command(*here, "assign", member.address, "voter"))
         if not has_only_moved:
             add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
-            yield NextStep("Start new nodes, and add each", add)
+            yield NextStep("Add fresh nodes by their ids", add)
     elif not has_only_moved:
         if command := application.add_command():
             when = f", once {application.title} lists this member as online" if application.has_heartbeats else ""

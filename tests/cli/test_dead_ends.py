@@ -48,6 +48,9 @@ def run(node, tmp_path, monkeypatch):
         "main",
         "main .databases",
         "main .tables",
+        "main .use",
+        "'show tables'",
+        "kube top",
         "main .dump",
         "main --no-create 'SELECT 1'",
         "backup main copy.db",
@@ -67,7 +70,7 @@ def test_the_command_that_is_named_lists_the_databases(run, node):
 
 
 def test_a_script_that_lists_a_known_database_stays_silent(run):
-    assert run("shop .tables .databases").stderr == run("shop .databases").stderr == ""
+    assert run("shop .databases").stderr == run("shop .tables .databases").stderr == ""
 
 
 def test_a_folder_may_be_named_like_an_address(run, node, tmp_path):

@@ -41,7 +41,7 @@ def show_size(session: Session, console: Console) -> None:
     if would_be_small and console.is_for_a_person and session.kind.may(CRASHES_ON_DUMP):
         console.notice(
             "after a VACUUM, a node may crash if another program dumps this database. "
-            "To end that danger takes 4.2 MB of free pages again"
+            "The command that ends this danger adds 4.2 MB of free pages again"
         )
 
 

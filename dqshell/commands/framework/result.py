@@ -86,7 +86,8 @@ class Result(NamedTuple):
 
 def conclude_dry_run(console: Console, would: str) -> None:
     """Give the answer of a dry run. A script gets it only with -v, because it may take any message for a failure."""
-    environment = console.environment
-    is_watched = environment.stdout_is_terminal or environment.stderr_is_terminal
-    tell = console.conclude if is_watched else console.detail
-    tell(f"Nothing was changed. A real run would {would}.")
+    answer = f"Nothing was changed. A real run would {would}."
+    if console.environment.stdout_is_terminal or console.environment.stderr_is_terminal:
+        console.narrate(answer, is_needed=True)
+    else:
+        console.detail(answer)

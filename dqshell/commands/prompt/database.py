@@ -6,6 +6,7 @@ from functools import partial
 
 from ...driver import Session
 from ...driver.routing.database_names import names_at, which_databases
+from ...errors import DatabaseError
 from ...output.console import Cell
 from ...sql.references import references
 from ...sql.schema import create_statements, indented, index_lines, table_lines
@@ -41,8 +42,16 @@ def _databases(shell: Shell) -> None:
     access = "r/o" if session.readonly else "r/w"
     if session.database or not console.is_for_a_person:
         console.line(f"main: {session.database} {access}")
-    if console.is_for_a_person or not is_known(session):
+    if console.is_for_a_person or _is_wrong(session):
         console.notice(f"`.use DATABASE` opens one. {which_databases(known_names(session), most=None)}")
+
+
+def _is_wrong(session: Session) -> bool:
+    """Whether the database is certainly missing. A script that names a right one gets no message."""
+    try:
+        return not is_known(session) and session.is_missing()
+    except DatabaseError:
+        return False
 
 
 def known_names(session: Session) -> list[str]:

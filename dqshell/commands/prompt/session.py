@@ -74,17 +74,19 @@ def _last(shell: Shell, number: str = "10") -> None:
     show_recent(shell.console, shell.recent.last(int(number), shell.session.transaction))
 
 
-@_command("use DATABASE", short="us")
-def _use(shell: Shell, database: str) -> None:
+@_command("use [DATABASE]", short="us")
+def _use(shell: Shell, database: str | None = None) -> None:
     """Switch to another database.
 
-    With Juju, DATABASE can also be the name of a model.
+    Without DATABASE, it fails, and lists the known ones. With Juju, DATABASE can also be the name of a model.
 
     Examples:
       .use library
     """
     from ..framework import juju_models
 
+    if database is None:
+        raise InterfaceError("usage: .use DATABASE", advice=which_databases(known_names(shell.session)))
     check_free(shell)
     session = shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console))
     shell.use(session)

@@ -270,7 +270,7 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     if not recovery.is_drill:
         remembered_clusters().end([ServerInfo(one.id, one.address, one.role) for one in recovery.kept])
     call.show(_result(call, recovery, dry_run=False, kept_as=_as_named(shown, before)))
-    console.conclude(f"old directory: {_as_named(shown, before)}")
+    console.conclude(f"original directory: {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
     _explain_steps(console, recovery)

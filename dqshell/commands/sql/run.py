@@ -312,7 +312,7 @@ def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = F
         return
     others = call.which_databases(name)
     if error := mistaken_database(name, databases.names(members)):
-        needs_database = "DATABASE" in probable_command(name)
+        needs_database = "DATABASE" in probable_command(name) or (resembles_sql(name) and not call.database)
         raise error.amended(advice=f"{error.advice}\n{others}") if needs_database else error
     if is_idle:
         from ..framework.suggestions import nothing_to_do

@@ -126,5 +126,5 @@ class Shape(NamedTuple):
         command = self.curing_command(database)
         return (
             f"The shell command below {effect}, on each node that has received it. A follower that lags can still "
-            f"crash. {how_to_rule_out_lag()}. The command leaves 4 MB of free pages:\n  {command}"
+            f"crash. {how_to_rule_out_lag()}. The command leaves 4.2 MB of free pages:\n  {command}"
         )

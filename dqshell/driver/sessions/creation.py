@@ -139,7 +139,7 @@ class Creation:
         """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
         reason = _obstacle(statement, (item.text for item in self.behind))
         if reason is not None:
-            advice = f"{self._names()} A CREATE statement would create this one."
+            advice = f"{self._names()} A new database begins with a CREATE statement."
             if reason and creates(statement):
                 advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
             elif os.path.isfile(self._database):
