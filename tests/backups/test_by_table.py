@@ -127,6 +127,14 @@ def test_that_command_names_all_tables_that_are_needed(live):
     assert (within(*commands_in(done.stderr)[0], "--yes").code, live.everything()) == (0, in_file("saved.db"))
 
 
+def test_the_dot_command_takes_tables_too(live):
+    live.begin(LIBRARY)
+    live.change("DELETE FROM books")
+    audit = live.everything()["rows of audit"]
+    live.change(".restore --force --table books --table loans saved.db")
+    assert live.everything() == {**in_file("saved.db"), "rows of audit": audit}
+
+
 def test_a_database_is_not_created_in_silence(live):
     make(Path("saved.db"), LIBRARY)
     assert live.restore("audit", options=["-q"]).stderr == Facts("warning", "no database", live.name)

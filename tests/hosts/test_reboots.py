@@ -29,7 +29,7 @@ def name_cluster(shop: Shop, *hosts: Host) -> None:
 
 
 def advised(text: str) -> str:
-    [command] = re.findall(r"run: (.*)", text)
+    [command] = re.findall(r"run:\s+(.*)", text)
     return command
 
 

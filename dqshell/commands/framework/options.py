@@ -40,7 +40,7 @@ def one_of(words: str) -> Kind:
 
 
 def dot_option(usage: str) -> click.Option:
-    """An option of a dot-command, as help shows it: "--nosys", "--skip N", "--blobs hex|base64"."""
+    """An option of a dot-command, as help shows it: "--nosys", "--skip N", "--blobs hex|base64", "--table TABLE..."."""
     flag, _, value = usage.partition(" ")
     if not value:
         return click.Option([flag], is_flag=True)
@@ -48,7 +48,7 @@ def dot_option(usage: str) -> click.Option:
         return click.Option([flag], type=one_of(value))
     if value == "N":
         return click.Option([flag], type=Kind(value, _NUMBER.parse))
-    return click.Option([flag], type=Kind(value))
+    return click.Option([flag], type=Kind(value.removesuffix("...")), multiple=value.endswith("..."))
 
 
 def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> Decorator:

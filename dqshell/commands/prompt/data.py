@@ -155,15 +155,16 @@ def _backup(shell: Shell, file: str) -> None:
 @_data(
     "restore FILE [DATABASE]",
     short="res",
-    options=("--dry-run", "--force", "--save-first", "--yes"),
+    options=("--dry-run", "--force", "--save-first", "--table TABLE...", "--yes"),
     offline=True,
     changes=True,
 )
-def _restore(shell: Shell, file: str, database: str | None = None, **options: bool) -> None:
+def _restore(shell: Shell, file: str, database: str | None = None, **options: object) -> None:
     """Load a SQLite file into a database.
 
     Without DATABASE, it goes into the open database. --force first drops everything that the database has. --dry-run
-    only shows what would be done. --save-first saves the old content to a file, and drops it before loading.
+    only shows what would be done. --save-first saves the old content to a file, and drops it before loading. With
+    --table, which can be repeated, only that table is restored, and --force replaces only its rows.
 
     Examples:
       .restore library.db library
