@@ -23,6 +23,7 @@ HARMLESS = (
     "Whether it must be restarted.",  # this and the next ones are help texts, found through a name with two meanings
     "known to crash servers",
     "as a crash would",
+    "may crash, are still shown",
 )
 
 Definitions = dict[str, list[ast.AST]]

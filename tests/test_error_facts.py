@@ -114,11 +114,11 @@ def test_advice_has_a_plain_command_until_it_is_read_from_an_error():
 
 def test_a_caution_stays_in_front_of_all_later_advice():
     error = Error("why").amended(advice="careful", caution="careful")
-    assert error.amended(advice="resume").advice == "careful\n  resume"
+    assert error.amended(advice="resume").advice == "careful\nresume"
     assert error.amended(advice="careful, then resume").advice == "careful, then resume"
     assert error.amended(advice="other", caution="").advice == "other"
     converted = error.converted(errors.TransactionLost, "run it again")
-    assert (converted.advice, converted.amended(advice="").advice) == ("careful\n  run it again", "careful")
+    assert (converted.advice, converted.amended(advice="").advice) == ("careful\nrun it again", "careful")
 
 
 def test_without_a_caution_or_new_advice_the_advice_is_left_as_it_is():

@@ -418,7 +418,7 @@ def test_nothing_is_changed_where_nodes_of_two_clusters_are_named(
     with pytest.raises(Refused) as caught:
         survey(Target([*cluster.addresses, *other.addresses], Network(STEP)), Notices())
     assert caught.value.message == Facts("not done", leader, other.addresses[0], "a separate cluster")
-    assert caught.value.advice == Facts(f"-s {leader} or -s {other.addresses[0]}")
+    assert caught.value.advice == Facts(f"-s {leader}", f"-s {other.addresses[0]}")
 
 
 def test_a_member_that_was_recovered_alone_is_in_the_way_only_if_it_is_named(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -395,7 +395,7 @@ def test_a_write_that_may_be_cut_off_is_not_run(shell: Shell) -> None:
 )
 def test_a_script_for_another_database_is_named(script: str, application: str, shell: Shell) -> None:
     shell.run(script)
-    assert shell.errors == Facts("hint", f"script for {application}", "run: dqshell import")
+    assert shell.errors == Facts("hint", f"script for {application}", "\n  dqshell import")
 
 
 @pytest.mark.parametrize("line", ["INSERT INTO `orders` VALUES (1);", "UPDATE orders SET engine = 1;"])

@@ -285,7 +285,7 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
         return settle_later(doubt, cluster.addresses, Limits(), Network(), Notices(), are_named=True)
 
     if same == 0:
-        with pytest.raises(Refused, match=f"ANOTHER cluster.*: dqshell sessions {database}"):
+        with pytest.raises(Refused, match=f"ANOTHER cluster.*:\n  dqshell sessions {database}"):
             settle(CommitToken("abc", 1), database)
         with pytest.raises(Refused):
             settle(CommitToken("abc", 1), f"{database}_elsewhere")

@@ -158,7 +158,8 @@ class Health:
         if not self._problems:
             return line
         first, *others = self._problems
-        line += f"; {' '.join(_for_programs(first, may_wrap).split())}"
+        text = _on_one_line(first.text if first.fact is Fact.ABSENT else str(first), may_wrap)
+        line += f"; {' '.join(text.split())}"
         if others:
             line += f" (and {len(others)} more)"
             line += "".join(f"; {address} must be restarted" for address in self._to_restart)
@@ -174,18 +175,22 @@ def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Fin
 def _labelled(label: str, finding: Finding, on_terminal: bool) -> list[tuple[str, str]]:
     """On a terminal, a step that is a sentence of its own becomes a hint."""
     if not on_terminal:
-        return [(label, _on_one_line(str(finding)))]
+        return [(label, _with_step(finding))]
     if finding.step and not finding.step[0].islower():
         return [(label, finding.text), ("hint", finding.step)]
     return [(label, str(finding))]
 
 
-def _for_programs(finding: Finding, may_wrap: bool = False) -> str:
+def _for_programs(finding: Finding) -> str:
     """A finding as -q, JSON and CSV show it: a step that people get as a hint is on the same line.
 
     The step for an absent node is left out, so that monitoring does not offer its removal at every reboot.
     """
-    return _on_one_line(finding.text if finding.fact is Fact.ABSENT else str(finding), may_wrap)
+    return finding.text if finding.fact is Fact.ABSENT else _with_step(finding)
+
+
+def _with_step(finding: Finding) -> str:
+    return str(replace(finding, step=_on_one_line(finding.step)))
 
 
 def _on_one_line(text: str, may_wrap: bool = False) -> str:

@@ -39,7 +39,7 @@ def show_size(session: Session, console: Console) -> None:
     _show_sizes(console, sizes)
     would_be_small = sizes.pages - sizes.gain < CHECKPOINT_PAGES <= sizes.pages
     if would_be_small and console.is_for_a_person and session.kind.may(CRASHES_ON_DUMP):
-        console.notice(
+        console.caveat(
             "after a VACUUM, a node may crash if another program dumps this database. "
             "The command that ends this danger adds 4.2 MB of free pages again"
         )

@@ -155,7 +155,8 @@ def test_what_is_there_is_not_made_again_by_the_advice(
         shell.run("SELECT 1;\n.import --csv long.csv t\n")
     assert shell.errors.splitlines() == [
         Facts("error: line 2: no leader", f"{10_000 * batches:,} rows", "certainly"),
-        Facts("hint", f"--skip {10_000 * batches + 1}", "--resume-from 3"),
+        Facts("hint", f"--skip {10_000 * batches + 1}"),
+        Facts("--resume-from 3"),
     ]
     shell.run(f".import --csv --skip {10_000 * batches + 1} long.csv t\n")
     assert shell.run("SELECT count(*) FROM t;\n") == "25000\n"
