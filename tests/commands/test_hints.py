@@ -47,8 +47,8 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check
     ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`
     ("monitoring.examination._NOT_WRITTEN", "--write"),
-    ("monitoring.examination._IN_BRIEF", "--prove"),  # only `health` shows these
-    ("monitoring.examination._IN_BRIEF", "--write"),
+    ("monitoring.examination._OPTIONAL_TESTS", "--prove"),  # only `health` shows these
+    ("monitoring.examination._OPTIONAL_TESTS", "--write"),
     ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
 }
 
