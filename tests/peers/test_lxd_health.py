@@ -124,7 +124,7 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     members.follow(members.problem("upgrade is half done: m3"))
     assert "upgrade" not in members.dqshell("health").stdout
 
-    members.follow(members.dqshell("remove", "m3", "--yes").stderr.splitlines()[1])
+    members.follow(members.dqshell("remove", "m3", "--yes").stderr.splitlines()[2])
     members.join(4, first)
     wait_until(members.is_green, "the new member has not made it green")
     lxc(first, "cluster", "list")
