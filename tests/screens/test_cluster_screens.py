@@ -9,6 +9,7 @@ from tests.screens.desk import A, B, C, D
 pytestmark = pytest.mark.timing  # a plan prefers the nodes that answer quickly
 
 OF_THIS_MACHINE = [
+    (r"\S+( voter \(0123\w+\), )\S+", rf"{C}\g<1>{B}"),  # they are sorted by their random ids
     (r"# dqshell report, .*", "# (the title and the time)"),
     (r"- dqshell .*\n.*libdqlite.*", "- (the versions)"),
     (r"(?<=ms \| )[^|]+", "from 1.18.3 on "),
