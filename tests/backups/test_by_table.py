@@ -225,7 +225,9 @@ def test_only_the_size_of_the_chosen_tables_counts(live, monkeypatch):
     monkeypatch.setattr(restore, "MAX_OLD_AND_NEW_BYTES", 300_000)
     assert live.restore("books", options=["--force", "--yes", "-f", "json"]).stdout == Facts("replace the rows")
     done = live.restore("audit")
-    assert (done.code, done.stderr) == (7, Facts("grow", "delete the present rows"))
+    assert (done.code, done.stderr) == (7, Facts("grow", "replaces all other tables"))
+    assert "delete" not in done.stderr
+    assert (live.restore().code, live.everything()) == (0, in_file("saved.db"))
     live.change("PRAGMA foreign_keys=OFF; DELETE FROM audit")
     assert live.restore("audit", options=["--force", "--yes", "-f", "json"]).stdout == Facts("in batches")
     assert live.everything() == in_file("saved.db")

@@ -13,6 +13,7 @@ from ...system.shell_command import shell_command
 from ...wording import listed
 from ..roster import read_roster
 from ..sqlite_file import SqliteFile
+from .choice import WHOLE_INSTEAD
 
 
 class ApplicationCheck:
@@ -31,7 +32,7 @@ class ApplicationCheck:
     def objection(self, table: str) -> tuple[str, str] | None:
         """Why this table of the file must not be restored alone, and what to do instead."""
         title, identities = self._application.title, self._application.identities
-        whole = "Restore the whole file, without --table: that compares the members first."
+        whole = f"{WHOLE_INSTEAD} It compares the members first."
         if self._application.knows_members_by(table):
             return f"{title} knows its members by {table}, so old rows there could lock them out", whole
         if identities is None:

@@ -15,7 +15,7 @@ from ..sqlite_file import SqliteFile, StoredTable
 from . import virtual
 
 _MAX_LISTED_NAMES = 10
-_WHOLE_INSTEAD = "Restore the whole file, without --table."
+WHOLE_INSTEAD = "Without --table, you can restore the whole file, but that replaces all other tables, too."
 
 
 @dataclass
@@ -105,15 +105,15 @@ class Comparison:
 
     def _refuse_virtual(self, table: StoredTable, its_objects: Sequence[SchemaObject]) -> None:
         if table.is_virtual:
-            raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", _WHOLE_INSTEAD)
+            raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", WHOLE_INSTEAD)
         if table.is_shadow:
-            raise refusal(f"{named(table.name)} holds only a part of the data of a virtual table", _WHOLE_INSTEAD)
+            raise refusal(f"{named(table.name)} holds only a part of the data of a virtual table", WHOLE_INSTEAD)
         fed = virtual.with_content_from(table.name, self._live_objects)
         fed |= virtual.written_by(its_objects, self._live_objects + self._saved_objects)
         if fed:
             raise refusal(
                 f"{named(table.name)} feeds the virtual table {named(*sorted(fed))}, which would no longer match it",
-                _WHOLE_INSTEAD,
+                WHOLE_INSTEAD,
             )
 
     def _refuse_taken_names(self, table: str, saved: Sequence[SchemaObject]) -> None:

@@ -17,7 +17,7 @@ from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import Query, SchemaReader
 
 _VALUES_PER_QUERY = 1000
-_READS_PER_LOOKUP = 10
+_MAX_PARENT_ROWS_PER_VALUE = 10
 _LITERAL = "quote({0})"
 # quote() ends a text at a NUL, and a text that is not valid UTF-8 cannot be a part of SQL.
 _EXACT_LITERAL = "CASE typeof({0}) WHEN 'text' THEN 'CAST(x''' || hex({0}) || ''' AS TEXT)' ELSE quote({0}) END"
@@ -91,7 +91,8 @@ class References:
             return
         # Most values stand in the parent exactly as they are, and reading one costs far less than asking for it.
         literals = ", ".join(self._literal.format(quoted(name)) for name in parent_columns)
-        present = parents(f"SELECT {literals} FROM {quoted(key.parent)} LIMIT {_READS_PER_LOOKUP * len(wanted)}", [])
+        limit = _MAX_PARENT_ROWS_PER_VALUE * len(wanted)
+        present = parents(f"SELECT {literals} FROM {quoted(key.parent)} LIMIT {limit}", [])
         values = list(wanted.difference(map(tuple, present), self._tolerated[key]))
         names = ", ".join(f"column{place} AS {quoted(name)}" for place, name in enumerate(key.columns, 1))
         for first in range(0, len(values), _VALUES_PER_QUERY):

@@ -18,7 +18,7 @@ from ..sqlite_file import SqliteFile
 from ..unfinished import restore_command
 from .application import ApplicationCheck
 from .cascades import tables_with_losses
-from .choice import ChosenTable, Comparison, find_tables, named
+from .choice import WHOLE_INSTEAD, ChosenTable, Comparison, find_tables, named
 from .loading import TableLoading
 from .references import Reference, References
 from .rehearsal import has_new_constraints, rehearse
@@ -61,8 +61,7 @@ class TableRestore(restore.Restore):
         if self.no_swap:
             raise refusal(
                 f"{named(*self.replaces)} cannot be replaced in one step: {self.no_swap}",
-                "Restore the whole file, without --table. Or make a backup, delete the present rows after "
-                "`PRAGMA foreign_keys=OFF`, which still fires their triggers, and try again.",
+                WHOLE_INSTEAD,
             )
         if not self.in_batches:
             self.unfinished = []  # it needs no room, so it need not disturb another restore
@@ -100,7 +99,7 @@ class TableRestore(restore.Restore):
 
     def _check_references(self) -> None:
         if dangling := self._references.dangle_now():
-            raise refusal(self._describe(dangling), "A program may have written meanwhile. Try again to learn more.")
+            raise refusal(self._describe(dangling), "A program may have written meanwhile. Run the restore again.")
 
     def _describe(self, dangling: Sequence[Reference]) -> str:
         pairs = dict.fromkeys((self._spelled(key.child), self._spelled(key.parent)) for key in dangling)
@@ -108,7 +107,7 @@ class TableRestore(restore.Restore):
 
     def _how_to_mend(self, dangling: Sequence[Reference]) -> str:
         """Name the tables to restore with the chosen ones, and also those that these need in turn."""
-        by_hand = "Change the rows that refer to them first, or restore the whole file, without --table."
+        by_hand = f"Change the rows that refer to them first. {WHOLE_INSTEAD}"
         others: list[str] = []
         while dangling:
             involved = {name for key in dangling for name in (key.child, key.parent)}
