@@ -12,6 +12,7 @@ from dqshell.commands.framework.catalog import COMMANDS, split
 from dqshell.commands.framework.help import explanation
 from dqshell.commands.framework.unknown_words import resembles_sql
 from dqshell.config.servers import with_file_scheme
+from dqshell.system import clock
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 
@@ -71,6 +72,13 @@ def test_the_command_that_is_named_lists_the_databases(run, node):
 
 def test_a_script_that_lists_a_known_database_stays_silent(run):
     assert run("shop .databases").stderr == run("shop .tables .databases").stderr == ""
+
+
+def test_a_script_that_lists_its_database_waits_for_no_leader(on_sim, sim):
+    sim.depose()
+    begun = clock.monotonic()
+    done = on_sim("never_used", ".databases", DQSHELL_CREATE="")
+    assert (done.code, done.stderr, clock.monotonic() - begun < 5) == (0, "", True)
 
 
 def test_a_folder_may_be_named_like_an_address(run, node, tmp_path):

@@ -48,10 +48,13 @@ def _databases(shell: Shell) -> None:
 
 def _is_wrong(session: Session) -> bool:
     """Whether the database is certainly missing. A script that names a right one gets no message."""
+    wait, session.limits.wait = session.limits.wait, 0.0  # a hint is not worth waiting for a leader
     try:
         return not is_known(session) and session.is_missing()
     except DatabaseError:
         return False
+    finally:
+        session.limits.wait = wait
 
 
 def known_names(session: Session) -> list[str]:
