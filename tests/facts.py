@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from dqshell.driver.routing.finding import Finding
+from dqshell.driver.routing.advice.finding import Finding
 
 _AS_IT_IS = r"(?<!\w)(?<!not )(?<!\bno )(?<!never )%s(?!\w)"
 

@@ -79,7 +79,7 @@ OPEN_TO_ALL = ("sqltext", "errors", "wording", "version", "__init__")
 
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {
-    "driver": ("pep249", "bulk", "sessions", "bound", "cost", "routing", "quirks", "node", "transport", "old_paths"),
+    "driver": ("pep249", "bulk", "sessions", "bound", "routing", "quirks", "node", "transport", "old_paths"),
     "cluster": ("maintenance", "membership", "leadership", "readiness", "planning", "status"),
 }
 

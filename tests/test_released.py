@@ -125,3 +125,14 @@ def is_kept(line: str) -> bool:
 
 def test_the_python_library() -> None:
     assert [line for line in (RELEASED / "library.txt").read_text().splitlines() if not is_kept(line)] == []
+
+
+@pytest.mark.parametrize(
+    ("former", "today", "name"),
+    [
+        ("driver.cost.estimate", "sql.cost.estimate", "huge_work"),
+        ("driver.routing.outage", "driver.routing.advice.outage", "Outage"),
+    ],
+)
+def test_a_module_that_has_moved_can_be_imported_from_its_former_place(former: str, today: str, name: str) -> None:
+    assert getattr(import_module(f"dqshell.{former}"), name) is getattr(import_module(f"dqshell.{today}"), name)

@@ -9,15 +9,21 @@ from types import ModuleType
 
 _PACKAGE = "dqshell.driver"
 
+_ADVICE = ("absent", "conflicts", "finding", "last_resort", "next_steps", "outage")
+_COST = ("catalog", "estimate", "loops", "nests", "outline", "plan", "samples", "table_sizes")
+
 # Each former module, and those that have its contents today. If several have a name, the last one counts.
 MOVED = {
     "connection": (".node.connection",),
+    "cost": (),
+    **{f"cost.{name}": (f"..sql.cost.{name}",) for name in _COST},
     "dbapi": (".pep249", ".pep249.connection"),
     "leader": (".routing.cluster_identity", ".routing.no_leader", ".routing.leader"),
     "link": (".routing.link",),
     "network": (".routing.network",),
     "reply": (".routing.reply",),
     "result": (".routing.reply",),
+    **{f"routing.{name}": (f".routing.advice.{name}",) for name in _ADVICE},
     "rows": ("..wire.rows",),
     "session": (".sessions.session",),
     "signals": (".node.signals",),  # the pickle of an interrupted statement's error names it
@@ -31,7 +37,9 @@ class _Importer:
 
     def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
         if name.startswith(f"{_PACKAGE}.") and _short(name) in MOVED:
-            return ModuleSpec(name, self)  # type: ignore[arg-type]  # importlib.abc.Loader is slow to import
+            is_package = any(former.startswith(f"{_short(name)}.") for former in MOVED)
+            # This class is no importlib.abc.Loader, because that is slow to import.
+            return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
         return None
 
     def create_module(self, _spec: ModuleSpec) -> None:

@@ -7,7 +7,7 @@ from time import time
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.restart_advice import advise_restart
-from ..driver.routing.finding import Finding
+from ..driver.routing.advice.finding import Finding
 from ..system.shell_command import shell_command
 from ..wording import counted
 from .compaction import compaction_of

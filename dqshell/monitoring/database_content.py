@@ -19,8 +19,8 @@ from ..cluster.status.kept_connections import borrow
 from ..cluster.status.node import View
 from ..config import settings
 from ..driver import Connection, Network
+from ..driver.routing.advice.finding import Finding
 from ..driver.routing.database_names import names_at, which_databases
-from ..driver.routing.finding import Finding
 from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..system.shell_command import shell_command
 from .context import Context

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.status.application_health import MemberFindings, judge
 from ..cluster.status.application_members import add_states, names_in
-from ..cluster.status.findings import Findings
 from ..cluster.status.health import Health
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
+from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..driver import Network
 from ..output.wrapping import on_one_line
 from ..wording import counted
@@ -81,7 +81,7 @@ class Examination:
         max_latency: float | None = None,
         leaderless: float = 0.0,
         write_problem: str = "",
-        proof: Findings | None = None,
+        proof: QuorumCheckResult | None = None,
     ) -> None:
         self.view = view
         self.members = gathered.members
@@ -121,7 +121,7 @@ class Examination:
         return "; ".join(parts)
 
 
-def _tests_not_made(view: View, scope: Scope, proof: Findings | None) -> Iterator[str]:
+def _tests_not_made(view: View, scope: Scope, proof: QuorumCheckResult | None) -> Iterator[str]:
     """What may be wrong although nobody sees it, with the option of `health` that checks it."""
     if view.leader is None:
         return

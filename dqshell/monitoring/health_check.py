@@ -14,12 +14,12 @@ from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.second_look import under_approval
 from ..cluster.readiness.write_probe import prove_write
 from ..cluster.status.countdown import Countdown
-from ..cluster.status.findings import Findings
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.lookup import look_at_all
 from ..cluster.status.node import View
 from ..cluster.status.observer import Observer
+from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..cluster.status.target import Target
 from ..errors import ExitCode
 from ..output.console import Console
@@ -59,7 +59,7 @@ class Checked:
 
     request: Request
     examination: Examination
-    proof: Findings | None
+    proof: QuorumCheckResult | None
     write_time: float | None
 
     @property
@@ -145,7 +145,7 @@ def _look_for_a_leader(console: Console, target: Target, wait: float) -> tuple[V
     return view, leaderless
 
 
-def _prove(context: Context, view: View) -> Findings:
+def _prove(context: Context, view: View) -> QuorumCheckResult:
     """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
     assert view.leader is not None
     console, target = context.console, context.target

@@ -10,8 +10,8 @@ from .. import applications
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import ask_nodes
-from ..driver.routing.finding import Finding
-from ..driver.routing.next_steps import choose
+from ..driver.routing.advice.finding import Finding
+from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
 from ..recovery.disk import dropped_files
 from ..sandbox.node import installed_version

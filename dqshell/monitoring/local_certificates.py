@@ -14,8 +14,8 @@ from ..cluster.status.application_health import MemberFindings
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.restart_advice import advise_restart
-from ..driver.routing.absent import health_elsewhere
-from ..driver.routing.finding import Finding
+from ..driver.routing.advice.absent import health_elsewhere
+from ..driver.routing.advice.finding import Finding
 from ..driver.transport import certificate
 from ..driver.transport.dial import HOW_TO_RENEW
 from ..errors import ConfigurationError, reason_of

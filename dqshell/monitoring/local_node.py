@@ -13,7 +13,7 @@ from time import time
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
 from ..cluster.status.restart_advice import advise_restart
-from ..driver.routing.finding import Finding
+from ..driver.routing.advice.finding import Finding
 from ..errors import Error, Interrupted
 from ..recovery.data_owner import Owner
 from ..recovery.disk import disk_faults, dropped_files, emptied_files

@@ -12,7 +12,7 @@ from ..cluster.status.lookup import connect_to_leader, look_at_all, look_briefly
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver import SPARE, role_name
-from ..driver.routing.next_steps import advice_without_leader
+from ..driver.routing.advice.next_steps import advice_without_leader
 from ..errors import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
 

@@ -18,7 +18,7 @@ from ..data_directory.description import DataDirectory
 from ..data_directory.files import Folder
 from ..data_directory.start import BOOTSTRAP_ID
 from ..driver import SPARE
-from ..driver.routing.last_resort import how_to_recover
+from ..driver.routing.advice.last_resort import how_to_recover
 from ..errors import reason_of
 from ..system import small_files
 from ..system.shell_command import shell_command

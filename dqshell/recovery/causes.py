@@ -14,7 +14,7 @@ from ..data_directory.damage import DELETED
 from ..data_directory.description import NOTHING
 from ..data_directory.names import METADATA
 from ..driver import SPARE, role_name
-from ..driver.routing.finding import Fact, Finding
+from ..driver.routing.advice.finding import Fact, Finding
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted

@@ -18,7 +18,7 @@ from ..data_directory.description import DataDirectory
 from ..data_directory.names import META, METADATA, closed_segments, snapshot_in
 from ..data_directory.start import Start, predict_start
 from ..driver import VOTER
-from ..driver.routing.finding import Fact
+from ..driver.routing.advice.finding import Fact
 from ..system.shell_command import shell_command
 from .soundness import ASK_THE_SERVER
 

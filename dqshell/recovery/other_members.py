@@ -21,7 +21,7 @@ from ..cluster.status.probe import ask_nodes
 from ..cluster.status.quorum import majority
 from ..data_directory.configuration import StoredMember
 from ..driver import VOTER, Network
-from ..driver.routing.absent import Absent, answer_in
+from ..driver.routing.advice.absent import Absent, answer_in
 from ..driver.transport import Tls, dialer
 from ..driver.transport.dial import NotAccepted, NotConnected, OtherProgram, Rejected
 from ..driver.transport.via import Via

@@ -12,9 +12,9 @@ from ..cluster.status.agreement import leaders
 from ..cluster.status.node import Node, View
 from ..data_directory.directory import read_directory
 from ..driver import VOTER, ServerInfo
+from ..driver.routing.advice.conflicts import conflict, conflicts_in
+from ..driver.routing.advice.finding import Fact, Finding
 from ..driver.routing.cluster_identity import keys
-from ..driver.routing.conflicts import conflict, conflicts_in
-from ..driver.routing.finding import Fact, Finding
 from .inspect import Inspection
 from .packed import is_packed
 from .recover_directory import copies_before

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..driver import Session, Value
-from ..driver.cost.estimate import Estimate, huge_work, may_be_huge
 from ..errors import Error, Interrupted, NoLeader
 from ..output.console import Console
 from ..sqltext.statement import Statement
 from ..wording import counted, listed, millions
+from .cost.estimate import Estimate, huge_work, may_be_huge
 
 
 def ask_if_long(statement: Statement, params: Sequence[Value], session: Session, console: Console) -> None:

@@ -8,7 +8,7 @@ from dqshell.cluster.status.events import Watch
 from dqshell.cluster.status.health import Health
 from dqshell.commands.framework.words import split_words
 from dqshell.commands.prompt import catalog
-from dqshell.driver.routing.absent import NotAwaited
+from dqshell.driver.routing.advice.absent import NotAwaited
 from dqshell.errors import NodeUnreachable
 from tests.cli.program import within
 from tests.cluster.views import voters

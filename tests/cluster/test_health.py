@@ -12,7 +12,7 @@ from dqshell.cluster.status.node import View, mistaken
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.node.restart_marker import RestartMark
-from dqshell.driver.routing.absent import NotAwaited
+from dqshell.driver.routing.advice.absent import NotAwaited
 from dqshell.driver.transport.dial import NotAccepted, NotConnected
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts

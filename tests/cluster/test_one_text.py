@@ -18,7 +18,7 @@ from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.lookup import why_no_leader
 from dqshell.cluster.status.node import ALONE, BLANK
 from dqshell.driver import SPARE, STANDBY, VOTER
-from dqshell.driver.routing.finding import Fact, Finding
+from dqshell.driver.routing.advice.finding import Fact, Finding
 from dqshell.driver.transport.dial import Answered, Rejected
 from dqshell.errors import NodeUnreachable, Refused
 

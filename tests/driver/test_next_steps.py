@@ -10,11 +10,11 @@ from itertools import permutations
 import pytest
 
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
-from dqshell.driver.routing.conflicts import conflict
-from dqshell.driver.routing.finding import Fact, Finding
-from dqshell.driver.routing.next_steps import advice_without_leader, choose
+from dqshell.driver.routing.advice.conflicts import conflict
+from dqshell.driver.routing.advice.finding import Fact, Finding
+from dqshell.driver.routing.advice.next_steps import advice_without_leader, choose
+from dqshell.driver.routing.advice.outage import Outage
 from dqshell.driver.routing.no_leader import believed
-from dqshell.driver.routing.outage import Outage
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
 

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.driver import Connection, Network, Session
-from dqshell.driver.routing.finding import Finding
+from dqshell.driver.routing.advice.finding import Finding
 from dqshell.monitoring import watch
 from dqshell.monitoring.examination import Gathered
 from dqshell.monitoring.scope import Scope

@@ -2,7 +2,7 @@
 
 import pytest
 
-from dqshell.driver.routing.finding import Finding
+from dqshell.driver.routing.advice.finding import Finding
 from dqshell.errors import NoLeader
 from dqshell.output.report import explain
 from dqshell.output.wrapping import between_words, wrapped

@@ -23,11 +23,11 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...system.log import Logger
 from ..planning.policy import Policy
-from ..status.findings import CHECK_THE_NETWORK, likely_causes
 from ..status.kept_connections import borrow, reusing_connections
 from ..status.node import Node, View
 from ..status.observer import Observer
 from ..status.probe import once_led
+from ..status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from ..status.target import Target
 from .old_leader import Handing, Withheld, preparing, report_kept_writes, report_silence
 

@@ -24,10 +24,10 @@ from ..planning.approval import Lapsed
 from ..planning.choice import leader_class
 from ..planning.policy import FORMER_LEADER, Policy
 from ..planning.second_look import look_again
-from ..status.findings import Findings, NotAnswering, StoppedAnswering
 from ..status.kept_connections import borrow
 from ..status.node import View
 from ..status.quorum import Member
+from ..status.quorum_check_result import NotAnswering, QuorumCheckResult, StoppedAnswering
 from ..status.target import Target
 from . import transfer
 from .handover import TransferPlan
@@ -59,7 +59,7 @@ class LeadershipRound:
 
     def __init__(
         self,
-        findings: Findings,
+        findings: QuorumCheckResult,
         target: Target,
         listener: Listener,
         policy: Policy,

@@ -35,8 +35,8 @@ from ..planning.approval import Lapsed
 from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import AssignStep, Members, Plan, TransferStep
 from ..planning.policy import Policy
-from ..status.findings import CHECK_THE_NETWORK, Findings
 from ..status.quorum import Member, majority
+from ..status.quorum_check_result import CHECK_THE_NETWORK, QuorumCheckResult
 from ..status.target import Target
 from .leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS, LeadershipRound
 from .old_leader import Withheld
@@ -69,7 +69,7 @@ class QuorumCheckStep(TransferStep):
         self.candidates = list(candidates)
         self.needed = needed
         self.earlier = earlier
-        self.findings = Findings(dict(earlier or {}))
+        self.findings = QuorumCheckResult(dict(earlier or {}))
         self.failure = ""
         group = self.candidates[:needed]
         self._in_turn = [one for one in group if not one.leads and one.address not in self.findings.heard]
@@ -244,7 +244,7 @@ def _check_without(step: QuorumCheckStep, target: Target, listener: Listener, po
     raise _with_leader(error, findings)
 
 
-def _with_leader(error: Refused, findings: Findings) -> Refused:
+def _with_leader(error: Refused, findings: QuorumCheckResult) -> Refused:
     if findings.leader != findings.leaders[0]:
         return error.amended(detail=f"the leadership has moved to {findings.leader}")
     if findings.has_moved:
@@ -282,7 +282,7 @@ def _problems(step: QuorumCheckStep) -> str:
     return joined(*found)
 
 
-def _advice(findings: Findings) -> str:
+def _advice(findings: QuorumCheckResult) -> str:
     return next((findings.advice(address) for address in findings.failed), CHECK_THE_NETWORK)
 
 
@@ -291,16 +291,18 @@ def in_turn(members: Members) -> list[str]:
     return [one.address for one in reversed(possible_leaders(members)) if not one.drained and not one.avoided]
 
 
-class Unproven(Findings):
+class Unproven(QuorumCheckResult):
     """The findings of a check that was withheld, because it might have harmed the leader."""
 
 
-def check_all(voters: Sequence[str], target: Target, listener: Listener, policy: Policy | None = None) -> Findings:
+def check_all(
+    voters: Sequence[str], target: Target, listener: Listener, policy: Policy | None = None
+) -> QuorumCheckResult:
     """Pass the leadership to each of these voters, and leave it with the best one. Raises NoLeader, Lapsed.
 
     If the check could not be made, this says why, and returns `Unproven`.
     """
-    leadership = LeadershipRound(Findings(), target, listener, policy or Policy())
+    leadership = LeadershipRound(QuorumCheckResult(), target, listener, policy or Policy())
     leadership.pass_around(lambda: voters)
     if withheld := leadership.withheld:
         listener.caveat(f"it is not proven that all voters can commit: {withheld.message}. {withheld.advice}")

@@ -30,9 +30,9 @@ from ..planning.known_databases import known_databases
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.second_look import look_again
-from ..status.findings import IF_CUT_OFF
 from ..status.node import Node, View
 from ..status.quorum import Standing
+from ..status.quorum_check_result import IF_CUT_OFF
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
 from .old_leader import Withheld

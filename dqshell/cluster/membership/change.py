@@ -22,10 +22,10 @@ from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.second_look import look_again, under_approval
 from ..readiness.write_probe import check_writes_without
-from ..status.findings import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.node import View
 from ..status.observer import Observer
 from ..status.quorum import Member
+from ..status.quorum_check_result import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.target import Target
 from .member_change import MemberChange
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...driver import Listener, Session
 from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, Releases, identify
-from ...driver.routing.absent import run_health_on
+from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
 from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from ...applications import Application
 from ...applications.facts import Phase
 from ...driver import VOTER
-from ...driver.routing.absent import Absent, health_elsewhere
-from ...driver.routing.finding import Fact, Finding
+from ...driver.routing.advice.absent import Absent, health_elsewhere
+from ...driver.routing.advice.finding import Fact, Finding
 from ...system.shell_command import shell_command
 from .agreement import about
 from .node import ALONE, Node, View

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...driver import SPARE, VOTER, ServerInfo, role_name
+from ...driver.routing.advice.conflicts import conflict
+from ...driver.routing.advice.finding import Fact, Finding
+from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
-from ...driver.routing.conflicts import conflict
-from ...driver.routing.finding import Fact, Finding
-from ...driver.routing.next_steps import choose
 from ...system.shell_command import remote_command, shell_command
 from .node import Node, View, leads_its_own
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from ...applications import Application
 from ...applications.facts import Heartbeat, Listed, Phase
-from ...driver.routing.finding import Fact, Finding
+from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, reason_of
 from ...wording import counted, listed, plural

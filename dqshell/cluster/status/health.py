@@ -9,19 +9,19 @@ from dataclasses import replace
 from ...driver import STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
-from ...driver.routing.absent import run_health_on
-from ...driver.routing.finding import Fact, Finding
-from ...driver.routing.next_steps import choose
-from ...driver.routing.outage import ELECTION_SECONDS
+from ...driver.routing.advice.absent import run_health_on
+from ...driver.routing.advice.finding import Fact, Finding
+from ...driver.routing.advice.next_steps import choose
+from ...driver.routing.advice.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
 from ...system.shell_command import shell_command
 from ...wording import counted
 from .absences import about_absence, about_lone_voter, how_a_vote_returns, how_to_stop
 from .agreement import about, about_several_clusters, contradictions, outdated
-from .findings import Findings
 from .health_findings import HealthFindings
 from .node import Node, View
 from .quorum import Member, Standing, without_drained
+from .quorum_check_result import QuorumCheckResult
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -41,7 +41,7 @@ class Health:
         max_latency: float | None,
         leaderless: float = 0.0,
         write_problem: str = "",
-        proof: Findings | None = None,
+        proof: QuorumCheckResult | None = None,
         *,
         gathered: HealthFindings | None = None,
         names: Mapping[str, str] | None = None,
@@ -209,7 +209,7 @@ def _named_by_a_majority(view: View) -> str | None:
     return leader.address
 
 
-def _standing(view: View, proof: Findings | None) -> Standing:
+def _standing(view: View, proof: QuorumCheckResult | None) -> Standing:
     """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)  # these numbers tell how many must come back

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ...driver.routing.finding import Finding
+from ...driver.routing.advice.finding import Finding
 
 EXPIRY_WARNING_DAYS = 30.0  # days before its expiry when a certificate causes a warning
 

@@ -14,8 +14,8 @@ leaves this module.
 from __future__ import annotations
 
 from ...driver import Connection, Listener, Search, ServerInfo
+from ...driver.routing.advice.next_steps import advice_without_leader
 from ...driver.routing.known_cluster import KnownCluster
-from ...driver.routing.next_steps import advice_without_leader
 from ...driver.routing.remembered_members import remembered_cluster, search_with_others
 from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...system.shell_command import shell_command

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...driver.node.restart_marker import RestartMark
 from ...driver.quirks.releases import KINDS, Releases
-from ...driver.routing.absent import Absent, answer_in
+from ...driver.routing.advice.absent import Absent, answer_in
+from ...driver.routing.advice.outage import Outage
 from ...driver.routing.cluster_identity import about_stranger
-from ...driver.routing.outage import Outage
 from ...driver.transport.dial import Rejected
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader
@@ -129,7 +129,7 @@ class Node:
 
     @property
     def refuses_connections(self) -> bool:
-        """Stricter than `Absent.stopped`, which only chooses advice: a node that closes connections may still vote."""
+        """Stricter than `Absent.refused_or_closed`, because a node that closes connections may still vote."""
         cause = None if self.error is None else self.error.__cause__
         return isinstance(cause, OSError) and cause.errno == ECONNREFUSED
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ...driver import VOTER, Listener
-from ...driver.routing.next_steps import advice_without_leader
+from ...driver.routing.advice.next_steps import advice_without_leader
 from ...errors import NoLeader
 from ...system.deadline import Deadline
 from .countdown import Countdown

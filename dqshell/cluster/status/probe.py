@@ -9,7 +9,7 @@ from functools import cache, partial
 from ...driver import Connection, Listener, Network
 from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
-from ...driver.routing.absent import NotAwaited
+from ...driver.routing.advice.absent import NotAwaited
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.known_cluster import Census, KnownCluster
 from ...driver.routing.no_leader import believed

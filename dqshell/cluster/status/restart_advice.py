@@ -8,7 +8,7 @@ come back first. If none is, a restart is advised at once only for a fault that 
 from __future__ import annotations
 
 from ...driver import VOTER
-from ...driver.routing.absent import health_elsewhere
+from ...driver.routing.advice.absent import health_elsewhere
 from ...wording import listed
 from .node import Node, View
 from .quorum import Standing, without_drained

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo
-from ...driver.routing.next_steps import advice_without_leader
+from ...driver.routing.advice.next_steps import advice_without_leader
 from ...errors import NoLeader, Refused, TimedOut
 from ...system.deadline import Deadline
 from ...system.shell_command import shell_command

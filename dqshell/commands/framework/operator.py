@@ -24,9 +24,9 @@ from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
-from ...cluster.status.findings import UNLESS_RESTARTED
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, Standing
+from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
 from ...driver import SPARE, VOTER, role_name

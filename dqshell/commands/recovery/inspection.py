@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 import click
 
 from ...driver import ROLE_NAMES
-from ...driver.routing.conflicts import HOW_TO_CHOOSE
-from ...driver.routing.finding import Fact, Finding
-from ...driver.routing.next_steps import choose
+from ...driver.routing.advice.conflicts import HOW_TO_CHOOSE
+from ...driver.routing.advice.finding import Fact, Finding
+from ...driver.routing.advice.next_steps import choose
 from ...errors import ExitCode
 from ...history.reach import Reach, reach_of
 from ...output.console import Cell, Fields

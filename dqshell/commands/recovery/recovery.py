@@ -11,7 +11,7 @@ import click
 
 from ...applications import PLAIN
 from ...driver import ServerInfo
-from ...driver.routing.absent import run_health_on
+from ...driver.routing.advice.absent import run_health_on
 from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console

@@ -8,5 +8,5 @@
     large_values.py  weighs the functions that make large values
 
 Nothing here uses a sample or a typical size, and whatever is not understood raises Unbounded. The prompt's question
-may guess, so it has an estimate of its own (see cost/).
+may guess, so it has an estimate of its own (see sql/cost/).
 """

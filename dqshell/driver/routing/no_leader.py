@@ -59,8 +59,8 @@ def failed_search(
 
     `verdicts`: the last one of each known node; None if it has not answered so far. `known`: the members from before.
     """
-    from .next_steps import advice_without_leader  # most searches succeed
-    from .outage import Outage
+    from .advice.next_steps import advice_without_leader  # most searches succeed
+    from .advice.outage import Outage
 
     source = believed(census.own)
     members = known if source is None else census.own[source]

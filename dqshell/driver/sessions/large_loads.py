@@ -22,8 +22,8 @@ from ...wire.messages import ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
+from ..routing.advice.conflicts import voters_in
 from ..routing.cluster_identity import same_cluster
-from ..routing.conflicts import voters_in
 from ..routing.link import Link
 
 _log = Logger(__name__)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from functools import partial
 
 from ...driver.bulk.insert import MAX_BATCH_ROWS
-from ...driver.cost.table_sizes import table_rows
 from ...driver.sessions.large_loads import CHANGED_PAGE_BYTES
+from ...sql.cost.table_sizes import table_rows
 from ...sqltext.schema import SchemaReader
 from .table import TargetTable, ask
 

@@ -10,7 +10,7 @@ import pytest
 from dqshell import errors
 from dqshell.cluster.leadership.leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS
 from dqshell.cluster.leadership.quorum_check import check_all
-from dqshell.cluster.status.findings import CHECK_THE_NETWORK, likely_causes
+from dqshell.cluster.status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from dqshell.driver.node.restart_marker import RestartMark
 from tests.cluster.verdicts.voters import Voters, address, number_of
 from tests.driver.simulated import N1, N2, N3, N4, N5, NEWEST, V1_18_2

@@ -10,7 +10,7 @@ from dqshell.cluster.leadership.old_leader import Withheld
 from dqshell.cluster.leadership.quorum_check import Unproven
 from dqshell.cluster.planning.approval import Approval, Lapsed
 from dqshell.cluster.planning.plan import Plan
-from dqshell.cluster.status.findings import Findings, NotAnswering, StoppedAnswering
+from dqshell.cluster.status.quorum_check_result import NotAnswering, QuorumCheckResult, StoppedAnswering
 from tests.cluster.verdicts.voters import Voters
 from tests.driver.simulated import N1, N2, N3
 from tests.facts import Facts
@@ -52,7 +52,7 @@ def test_a_leader_that_dies_after_its_turn_is_not_blamed_on_the_network(cluster_
 def test_the_death_of_a_voter_replaces_only_a_vaguer_finding(sim, cluster_of, heard, failure, expected):
     cluster = cluster_of(3)
     cluster.slow = {3}
-    findings = Findings()
+    findings = QuorumCheckResult()
     leadership = LeadershipRound(findings, cluster.target, sim.told, cluster.policy)
     leadership.pass_around(list)
     findings.heard, findings.failed = heard, {N3: failure} if failure else {}
@@ -103,5 +103,5 @@ def test_a_withheld_check_of_all_voters_keeps_what_it_has_found(cluster_of):
 
 
 def test_a_node_that_fell_silent_by_a_transfer_is_told_from_one_that_died():
-    findings = Findings(failed={N1: StoppedAnswering("silent"), N2: NotAnswering("refused")})
+    findings = QuorumCheckResult(failed={N1: StoppedAnswering("silent"), N2: NotAnswering("refused")})
     assert [findings.failure(N1), findings.failure(N2)] == [Facts("since it lost the leadership"), Facts("any more")]

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     import pytest
 
     from dqshell.cluster.leadership.handover import TransferPlan
-    from dqshell.cluster.status.findings import Findings
     from dqshell.cluster.status.node import View
+    from dqshell.cluster.status.quorum_check_result import QuorumCheckResult
     from dqshell.driver.node.restart_marker import RestartMark
     from dqshell.errors import Error
     from tests.driver.simulated import SimulatedCluster
@@ -119,5 +119,5 @@ class Voters:
     def check(self, without: int, **options: object) -> Refused | None:
         return self.run(self.step(without, **options))
 
-    def check_all(self, *numbers: int) -> Findings:
+    def check_all(self, *numbers: int) -> QuorumCheckResult:
         return check_all([address(number) for number in numbers], self.target, self.sim.told, self.policy)

@@ -9,11 +9,11 @@ from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
 from dqshell.driver import SPARE, Connection, Limits, Listener, ServerInfo, Session
 from dqshell.driver.routing import link
+from dqshell.driver.routing.advice.next_steps import advice_without_leader
 from dqshell.driver.routing.cluster_cache import Remembered
 from dqshell.driver.routing.cluster_identity import descends_from, same_cluster
 from dqshell.driver.routing.databases import find
 from dqshell.driver.routing.known_cluster import KnownCluster
-from dqshell.driver.routing.next_steps import advice_without_leader
 from dqshell.errors import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
 from dqshell.system import interrupts

@@ -15,8 +15,8 @@ from ...planning.approval import Approval, Scope
 from ...planning.differences import Change
 from ...planning.plan import Members, Plan
 from ...readiness.application import wait_until_online
-from ...status.findings import IF_CUT_OFF
 from ...status.quorum import Member
+from ...status.quorum_check_result import IF_CUT_OFF
 from ..drain import perhaps_shutting_down
 from ..undrain import Undrain, has_lent_vote
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain

@@ -73,7 +73,7 @@ class RunState:
     restarted       the nodes that are done, in their order
     turn            the node in between
     leader          the node that was last seen to lead
-    heard           what the quorum checks have shown (see Findings)
+    heard           what the quorum checks have shown (see QuorumCheckResult)
     former_leaders  see Policy
     is_given_up     the user has undrained the node at which it stopped
     updated         when it was saved, in seconds since 1970

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from time import time
 
-from ....driver.routing.finding import Fact, Finding
+from ....driver.routing.advice.finding import Fact, Finding
 from ....system.shell_command import shell_command
 from ....wording import ago
 from ...planning import drain_records

@@ -19,12 +19,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from errno import ECONNREFUSED
 
-from ...errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
-from ...system.shell_command import GIVEN, remote_command
-from ...wire.framing import PeerSpeaksTls
-from ...wording import listed, plural
-from ..transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected
-from ..transport.via import Via
+from ....errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
+from ....system.shell_command import GIVEN, remote_command
+from ....wire.framing import PeerSpeaksTls
+from ....wording import listed, plural
+from ...transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected
+from ...transport.via import Via
 
 
 class NotAwaited(NodeUnreachable):
@@ -67,7 +67,7 @@ class Absent:
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
         self._via = via
         self.down: list[str] = []
-        self.stopped: list[str] = []  # those of `down` whose own machine has refused or closed the connection
+        self.refused_or_closed: list[str] = []  # those of `down` whose own machine has done that to the connection
         self.silent: list[str] = []
         self.accepting: list[str] = []
         self.busy: list[str] = []
@@ -97,7 +97,7 @@ class Absent:
                 self.down.append(address)
                 has_no_route = isinstance(cause, NotConnected) and cause.errno != ECONNREFUSED
                 if not has_no_route and address not in via.routes:
-                    self.stopped.append(address)
+                    self.refused_or_closed.append(address)
 
     def __len__(self) -> int:
         return len(self.down) + len(self.silent) + len(self.unusable)
@@ -162,7 +162,7 @@ class Absent:
             f"Check the route and the firewall from here to {leader}, {other_ways}. If it has only just failed, the "
             f"others notice that within seconds.{doubt}"
         )
-        if leader in self.stopped:
+        if leader in self.refused_or_closed:
             advice = (
                 f"{leader} takes no connections. If it has just stopped, the others elect a new leader within "
                 f"seconds. If they keep naming it, {other_ways}."

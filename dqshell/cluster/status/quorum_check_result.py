@@ -6,8 +6,8 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from itertools import permutations
 
-from ...driver.routing.absent import run_health_on
-from ...driver.routing.finding import Finding
+from ...driver.routing.advice.absent import run_health_on
+from ...driver.routing.advice.finding import Finding
 from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
 
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
@@ -36,7 +36,7 @@ class StoppedAnswering(NotAnswering):
 
 
 @dataclass
-class Findings:
+class QuorumCheckResult:
     """What passing the leadership around has shown, by address.
 
     heard    for each node that has led, the voters that named it

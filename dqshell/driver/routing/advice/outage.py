@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ...errors import Error, NoLeader, Unavailable
-from ...system.shell_command import remote_command, shell_command
-from ...wire.messages import SPARE, ServerInfo
-from ...wording import listed, plural
-from ..transport.via import Via
+from ....errors import Error, NoLeader, Unavailable
+from ....system.shell_command import remote_command, shell_command
+from ....wire.messages import SPARE, ServerInfo
+from ....wording import listed, plural
+from ...transport.via import Via
+from ..cluster_identity import keys
+from ..known_cluster import go_to
 from .absent import Absent, run_health_on
-from .cluster_identity import keys
 from .conflicts import Lists, conflicts_in, voters_in
 from .finding import Fact, Finding
-from .known_cluster import go_to
 
 ELECTION_SECONDS = 12.0  # with default settings, every election has ended by then
 

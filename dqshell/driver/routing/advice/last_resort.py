@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ...applications import PROFILES, by_name
-from ...system.shell_command import GIVEN, shell_command
-from ...wording import listed
+from ....applications import PROFILES, by_name
+from ....system.shell_command import GIVEN, shell_command
+from ....wording import listed
 
 
 def how_to_recover(remaining: Collection[str], spares: Collection[str] = (), options: Sequence[str] = ()) -> str:
