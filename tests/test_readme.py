@@ -1,9 +1,9 @@
 """The guides tell the truth: their console blocks are typed on a terminal, and must look as they say.
 
-Lines that begin with a prompt (`$ ` of a shell, `demo@127.0.0.1:9001> ` of dqshell, `[y/N] ` of a question) are typed;
-all lines are what then stands on the screen. `...` stands for anything. Ids, times and releases may differ, and so may
-widths of tables. So may ports, and it is open which of two followers becomes the leader: any assignment of the nodes to
-the ports in the text will do, as long as it is the same everywhere in a block.
+Lines that begin with a prompt (`$ ` or `> ` of a shell, `demo@127.0.0.1:9001> ` of dqshell, `[y/N] ` of a question) are
+typed; all lines are what then stands on the screen. `...` stands for anything. Ids, times and releases may differ, and
+so may widths of tables. So may ports, and it is open which of two followers becomes the leader: any assignment of the
+nodes to the ports in the text will do, as long as it is the same everywhere in a block.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _GUIDES = ("tutorial", "scripts", "operations", "recovery", "history", "archive"
 PAGES = ["README.md", *(f"docs/guides/{guide}.md" for guide in _GUIDES), "docs/reference/formats.md"]
 COLUMNS = {"README.md": 80, "docs/guides/tutorial.md": 100}  # as a newcomer has it; the other pages do not break lines
 PORTS = ("9001", "9002", "9003", "9004")
-PROMPT = re.compile(r"(?P<prompt>\$ |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
+PROMPT = re.compile(r"(?P<prompt>[$>] |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
 
 
 class Block:
