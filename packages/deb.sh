@@ -23,12 +23,25 @@ tar -c --exclude=__pycache__ --exclude='*.so' \
 cd "$work/dqshell"
 mv packages/debian .
 echo "$commit" >dqshell/COMMIT
+
+reports=$(sed -n 's/^Issues *= *"\([^"]*\)".*/\1/p' pyproject.toml)
+case $reports in
+    mailto:*) email=${reports#mailto:} ;;
+    *) email= ;;
+esac
+name=$(sed -n 's/^Maintainer: //p' debian/control)
+awk -v email="$email" -v reports="$reports" '
+    /^Maintainer: / && email { $0 = $0 " <" email ">" }
+    { print }
+    /^Maintainer: / && reports { print "Bugs: " reports }' debian/control >"$work/control"
+mv "$work/control" debian/control
+
 cat >debian/changelog <<EOF
 dqshell ($version) unstable; urgency=medium
 
   * Version $version. CHANGELOG.md lists the changes.
 
- -- $(sed -n 's/^Maintainer: //p' debian/control)  $(date -u -R -d "@$time")
+ -- $name <$email>  $(date -u -R -d "@$time")
 EOF
 
 # With Debian's Python and its libraries, whatever comes first for this user.

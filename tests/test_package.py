@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -89,6 +90,21 @@ def test_a_clone_and_what_is_built_from_it_name_the_commit(tmp_path: Path) -> No
     assert f"(commit {commit}, " in version(clone)
     (clone / "pyproject.toml").write_text("")
     assert f"(commit {commit}.modified, " in version(clone)
+
+
+@pytest.mark.parametrize(
+    ("line", "recipient"),
+    [("", "whoever supplied this program"), ('Issues = "mailto:bugs@example.invalid"', "bugs@example.invalid")],
+)
+def test_a_bug_names_the_address_in_pyproject_or_else_the_supplier(tmp_path: Path, line: str, recipient: str) -> None:
+    project = copy_source(tmp_path / "source") / "pyproject.toml"
+    project.write_text(re.sub(r"\[project\.urls\]\n(.+\n)*", f"[project.urls]\n{line}\n", project.read_text()))
+    [wheel] = build(project.parent, tmp_path / "dist", DQSHELL_COMPILE="no").glob("*.whl")
+    shutil.unpack_archive(wheel, tmp_path / "installed", "zip")
+    with_a_bug = "import dqshell.output.console as c, dqshell.start as s; c.Console.line = None; s.main()"
+    words = [sys.executable, "-c", with_a_bug, "errors", "5"]
+    done = subprocess.run(words, cwd=tmp_path / "installed", capture_output=True, text=True, check=False)
+    assert f"Please report it to {recipient} and" in done.stderr
 
 
 def test_the_source_archive_is_the_same_each_time(built: Path, tmp_path: Path) -> None:

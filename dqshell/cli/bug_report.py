@@ -9,6 +9,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dis import opmap
+from importlib.metadata import PackageNotFoundError, metadata
 from time import gmtime, strftime
 
 from .. import __version__
@@ -60,10 +61,13 @@ class BugReports:
                 _log.info("a bug: %s in %s (%s, line %s)", type(error).__name__, place.name, file, place.lineno)
             self._tell(report, not self._files[text])
         what = f"unexpected {self._summary(error)}"
+        recipient = _where_to_report()
         # The file is named in the reason, because an unknown outcome replaces the advice by a more urgent one.
         if path := self._files[text]:
-            return Error(f"a bug in dqshell, recorded in {path}: {what}", advice="Please report it with that file.")
-        return Error(f"a bug in dqshell: {what}", advice="Please report it with the traceback above.")
+            advice = f"Please report it to {recipient} and attach that file."
+            return Error(f"a bug in dqshell, recorded in {path}: {what}", advice=advice)
+        advice = f"Please report it to {recipient} and attach the traceback above."
+        return Error(f"a bug in dqshell: {what}", advice=advice)
 
     def _heading(self) -> str:
         system = f"Python {platform.python_version()}, {platform.system()} {platform.machine()}"
@@ -85,6 +89,16 @@ class BugReports:
         if (is_safe or self._with_values) and str(error):
             return f"{name}: {error}"
         return name
+
+
+def _where_to_report() -> str:
+    """Who gets the report of a bug: the address in pyproject.toml, if the project has one."""
+    with suppress(PackageNotFoundError):  # a copy of the sources that was not installed
+        for link in metadata("dqshell").get_all("Project-URL", []):
+            label, _, address = str(link).partition(", ")
+            if label == "Issues" and address:
+                return address.removeprefix("mailto:")
+    return "whoever supplied this program"
 
 
 def _chain(error: BaseException | None) -> Iterator[BaseException]:

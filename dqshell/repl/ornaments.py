@@ -50,7 +50,8 @@ class Ornaments:
     def _report(self, name: str, error: Exception, consequence: str) -> None:
         if name not in self._failed:
             self._failed.add(name)
-            self._tell(f"notice: {name} failed, and {consequence}: {unforeseen(error).message}. Please report it.")
+            bug = unforeseen(error)
+            self._tell(f"notice: {name} failed, and {consequence}: {bug.message}. {bug.advice or ''}".rstrip())
 
     def protect(self, app: Application[str]) -> None:
         """Survive faults in prompt_toolkit's own drawing and keys."""

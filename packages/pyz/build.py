@@ -20,6 +20,7 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 
+from dqshell import __version__
 from dqshell.version import COMMIT_FILE, commit
 
 ROOT = Path(__file__).parents[2]
@@ -51,6 +52,10 @@ def copy_sources(target: Path) -> None:
     shutil.copytree(ROOT / "dqshell", target / "dqshell", ignore=ignored)
     shutil.copytree(ROOT / "completions", target / "dqshell" / "completions")
     (target / "dqshell" / COMMIT_FILE).write_text(commit(), "ascii")
+    # A bug's message takes the address for reports from the metadata.
+    metadata = target / f"dqshell-{__version__}.dist-info" / "METADATA"
+    metadata.parent.mkdir()
+    metadata.write_text(distribution("dqshell").read_text("METADATA") or "", "utf-8")
     for one in dependencies().values():
         for file in one.files or []:
             path = file.as_posix()
