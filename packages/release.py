@@ -1,0 +1,190 @@
+"""Check the current commit as a release needs it, and leave its packages in dist/ with their checksums.
+
+All checks together take several hours, and need root and a quiet machine. One that fails does not stop the others,
+but then no packages are left. The output of each step is kept in build/release/.
+"""
+
+# This runs outside .venv, which some checks make anew. So it uses only the standard library.
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import os
+import re
+import runpy
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+WORK = Path("build/release")
+DIST = Path("dist")
+
+BUILD = f"./dev packages {WORK}/packages"
+
+CHECKS = {
+    "ci": ".ci/run",
+    "manual": "./dev released manual",
+    "deb": "./dev deb --test",
+    "applications": 'PATH={folder}:"$PATH" ./dev peers -n 3',
+    "insert": "./dev bench --check insert",
+    "production": "./dev soak --production",
+    "hosts": "./dev hosts",
+    "released": "./dev released",
+    "aftermath": 'DQSHELL_TEST_LAUNCHER="env LD_LIBRARY_PATH={folder}" ./dev soak --aftermath',
+    "benchmarks": "./dev bench --check",
+}
+
+# These need programs that ./dev cannot install. Each runs once for every folder that the option of its name gives.
+NEEDS = {
+    "applications": "the programs of a current LXD or k8s-dqlite",
+    "aftermath": "a build of libdqlite 1.17.1 or 1.18.2",
+}
+# Without one of these files in the folder, the check would pass on this machine's own programs.
+_WANTED_FILES = {"applications": ("lxd", "k8s-dqlite"), "aftermath": ("libdqlite.so.0",)}
+
+_REMARK = re.compile(r"^(?:skipped \(|NOT RUN|FLAKY).*", re.MULTILINE)  # as tests/summary.py writes them
+
+
+@dataclass
+class Step:
+    name: str
+    command: str
+    why_skipped: str = ""
+
+
+def read_arguments() -> argparse.Namespace:
+    listing = "\n".join(f"  {name:14}{command.format(folder='FOLDER')}" for name, command in CHECKS.items())
+    parser = argparse.ArgumentParser(
+        "./dev release",
+        description=__doc__,
+        epilog=f"checks:\n{listing}",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument(
+        "--skip", nargs="+", action="extend", default=[], choices=CHECKS, metavar="CHECK", help="leave these out"
+    )
+    for name, need in NEEDS.items():
+        parser.add_argument(
+            f"--{name}", nargs="+", action="extend", default=[], type=Path, metavar="FOLDER", help=f"each has {need}"
+        )
+    arguments = parser.parse_args()
+    for name, files in _WANTED_FILES.items():
+        for folder in getattr(arguments, name):
+            if not any((folder / file).exists() for file in files):
+                parser.error(f"{folder} has no {' or '.join(files)}")
+    return arguments
+
+
+def plan(arguments: argparse.Namespace) -> Iterator[Step]:
+    for name, command in CHECKS.items():
+        if name in arguments.skip:
+            yield Step(name, command, "--skip names it")
+        elif name not in NEEDS:
+            yield Step(name, command)
+        elif folders := getattr(arguments, name):
+            for number, folder in enumerate(folders, 1):
+                yield Step(f"{name}-{number}", command.format(folder=shlex.quote(str(folder.resolve()))))
+        else:
+            yield Step(name, command, f"it needs {NEEDS[name]}; see --{name}")
+
+
+def clean_commit() -> str:
+    """The current commit. Exits if the files differ from it, because untracked ones would be packed, too."""
+    if not Path(".git").exists():
+        sys.exit("No release was made, because this is not a clone. A release is known by its commit.")
+    if changes := subprocess.check_output(["git", "status", "--short"], text=True):
+        sys.exit(f"No release was made, because these files are not committed:\n{changes.rstrip()}")
+    return subprocess.check_output(["git", "rev-parse", "--short=10", "HEAD"], text=True).strip()
+
+
+def announced_version() -> str:
+    """The program's version. Exits unless the changelog begins with it."""
+    version: str = runpy.run_path("dqshell/__init__.py")["__version__"]
+    headings = re.findall(r"^## .*", Path("CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
+    if not re.fullmatch(rf"## \[{re.escape(version)}\] - \d{{4}}-\d\d-\d\d", headings[0]):
+        sys.exit(
+            f"No release was made, because dqshell/__init__.py has the version {version}, and CHANGELOG.md begins "
+            f'with "{headings[0]}". Give both the new version, and the changelog its date.'
+        )
+    return version
+
+
+def report(line: str) -> None:
+    print(line, flush=True)
+    with open(WORK / "checks.txt", "a", encoding="utf-8") as file:
+        print(line, file=file)
+
+
+def run(step: Step) -> bool:
+    """Report how the step ends, and which tests it leaves out. Returns whether it has passed."""
+    log, summary = WORK / f"{step.name}.log", WORK / f"{step.name}.summary"
+    summary.touch()
+    variables = {**os.environ, "DQSHELL_TEST_SUMMARY": str(summary.resolve())}
+    print(f"running {step.name}: {step.command}", flush=True)
+    begun = time.monotonic()
+    with log.open("wb") as output:
+        done = subprocess.run(
+            step.command, shell=True, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=variables, check=False
+        )
+    seconds = time.monotonic() - begun
+    # .ci/run keeps a summary of its own, and prints it.
+    remarks = _REMARK.findall(summary.read_text("utf-8") + log.read_text("utf-8", errors="replace"))
+    has_passed = done.returncode == 0 and not any(remark.startswith("NOT RUN") for remark in remarks)
+    if has_passed:
+        report(f"passed  {step.name}, in {seconds:.0f} s")
+    else:
+        report(f"FAILED  {step.name}, after {seconds:.0f} s; see {log}")
+    for remark in dict.fromkeys(remarks):
+        report(f"        {remark}")
+    return has_passed
+
+
+def write_checksums(folder: Path) -> None:
+    """In the format that `sha256sum --check` reads."""
+    lines = [f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in sorted(folder.iterdir())]
+    (folder / "SHA256SUMS").write_text("".join(lines), "utf-8")
+
+
+def main() -> None:
+    steps = list(plan(read_arguments()))
+    os.chdir(Path(__file__).parent.parent)
+    commit, version = clean_commit(), announced_version()
+    target = DIST / version
+    if target.exists():
+        sys.exit(f"No release was made, because {target} exists. To make it again, move that folder aside.")
+    shutil.rmtree(WORK, ignore_errors=True)
+    WORK.mkdir(parents=True)
+
+    report(f"dqshell {version}, commit {commit}")
+    for step in steps:
+        if step.why_skipped:
+            report(f"SKIPPED {step.name}, because {step.why_skipped}")
+    # The packages come first, so that a broken build does not cost hours.
+    if not run(Step("packages", BUILD)):
+        sys.exit("No release was made, because the packages could not be built.")
+    failed = [step.name for step in steps if not step.why_skipped and not run(step)]
+    if failed:
+        sys.exit(f"No release was made, because these checks have failed: {', '.join(failed)}")
+    if clean_commit() != commit:
+        sys.exit("No release was made, because the commit has changed during the checks.")
+
+    shutil.copy(WORK / "checks.txt", WORK / "packages")
+    write_checksums(WORK / "packages")
+    DIST.mkdir(exist_ok=True)
+    shutil.move(WORK / "packages", target)
+    print(f"{target} has these files:", *sorted(file.name for file in target.iterdir()), sep="\n  ")
+    if skipped := [step.name for step in steps if step.why_skipped]:
+        print(f"These checks were skipped: {', '.join(skipped)}")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit("No release was made, because it was interrupted.")

@@ -1,0 +1,94 @@
+"""`./dev release`, in a small repository whose chores only write down that they were called."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from tests.cli.program import ROOT, surroundings
+
+pytestmark = [pytest.mark.thorough, pytest.mark.skipif(not shutil.which("git"), reason="git is missing")]
+
+CHORES = """#!/bin/sh
+echo "$0 $* $DQSHELL_TEST_LAUNCHER" >>build/calls
+case $1 in
+    packages) mkdir "$2" && echo wheel >"$2/a.whl" ;;
+    peers) command -v lxd >>build/calls ;;
+    hosts) eval "$HOSTS" ;;
+esac
+"""
+COMMIT = "git -c user.name=test -c user.email=test@example.invalid commit -q --allow-empty -am change"
+
+
+@pytest.fixture
+def clone(tmp_path):
+    files = {
+        "dev": CHORES,
+        ".ci/run": CHORES,
+        "my programs/lxd": "",
+        "lib/libdqlite.so.0": "",
+        ".gitignore": "/build/\n/dist/\n",
+        "CHANGELOG.md": "# Changelog\n\n## [1.2.3] - 2027-01-31\n",
+        "dqshell/__init__.py": '__version__ = "1.2.3"\n',
+        "packages/release.py": (ROOT / "packages/release.py").read_text(),
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    shell(tmp_path, f"git init -q && git add . && {COMMIT}")
+    return tmp_path
+
+
+def shell(folder, command):
+    return subprocess.check_output(command, shell=True, cwd=folder, env=surroundings(), text=True)
+
+
+def release(clone, *options, hosts=""):
+    words = [sys.executable, clone / "packages/release.py", *options]
+    return subprocess.run(words, cwd=clone, env=surroundings(HOSTS=hosts), capture_output=True, text=True, check=False)
+
+
+def test_a_complete_release_runs_the_named_programs_and_leaves_checksums(clone):
+    done = release(clone, "--applications", "my programs", "--aftermath", "lib")
+    assert (done.returncode, "skipped" in done.stdout.lower()) == (0, False), done
+    assert shell(clone / "dist/1.2.3", "sha256sum --check SHA256SUMS") == "a.whl: OK\nchecks.txt: OK\n"
+    calls = (clone / "build/calls").read_text()
+    for call in ".ci/run", "released manual", "--check insert", f"{clone}/my programs/lxd", f"_PATH={clone}/lib":
+        assert call in calls
+
+
+def test_it_names_the_checks_and_tests_that_it_has_skipped(clone):
+    done = release(clone, "--skip", "ci", hosts='echo "skipped (2): no IPv6" >>"$DQSHELL_TEST_SUMMARY"')
+    assert done.stdout.endswith("skipped: ci, applications, aftermath\n"), done
+    assert ".ci/run" not in (clone / "build/calls").read_text()
+    record = (clone / "dist/1.2.3/checks.txt").read_text()
+    for words in "SKIPPED ci", "SKIPPED aftermath", "passed  hosts", "skipped (2): no IPv6":
+        assert words in record
+
+
+@pytest.mark.parametrize("hosts", ["exit 1", 'echo "NOT RUN: no lxd" >>"$DQSHELL_TEST_SUMMARY"', "touch new", COMMIT])
+def test_a_failure_or_a_change_during_the_checks_leaves_no_packages(clone, hosts):
+    done = release(clone, hosts=hosts)
+    assert (done.returncode, "No release was made" in done.stderr) == (1, True), done
+    assert "passed  benchmarks" in done.stdout
+    assert not (clone / "dist").exists()
+
+
+@pytest.mark.parametrize(
+    ("change", "cause"),
+    [
+        ("touch notes", "?? notes"),
+        (f"sed -i '2a ## [Unreleased]' CHANGELOG.md && {COMMIT}", "[Unreleased]"),
+        ("mkdir -p dist/1.2.3", "dist/1.2.3 exists"),
+        (f"rm lib/* && {COMMIT}", "lib has no libdqlite.so.0"),
+    ],
+)
+def test_it_refuses_before_it_runs_anything(clone, change, cause):
+    shell(clone, change)
+    done = release(clone, "--aftermath", "lib")
+    assert (done.returncode > 0, cause in done.stderr) == (True, True), done
+    assert not (clone / "build").exists()
