@@ -155,7 +155,7 @@ def test_an_unknown_application_is_watched_archived_and_restored(shop: Shop) -> 
     one.run(enable)
     assert alerts(one) == set()
     one.run("sudo " + pages.line("archive", "--accept-gaps", PROD))
-    one.run("sudo " + pages.line("archive", "--verify my-archive", {"my-archive": "/backup/prod"}))
+    one.run(pages.line("archive", "--verify saved", {"saved": "/backup/prod"}))
 
     names = {**PROD, "books": "model", "node1": shop.directory(one), "title": "key"}
     script = re.findall(r"(?m)^\$ (.*)$", pages.block("archive", "DELETE FROM books", names))
