@@ -16,6 +16,9 @@ For programs and libraries that expect PEP 249, this module also has what it dem
 To reach nodes by anything other than plain TCP, pass a `Network`; see `dqshell.driver.transport`.
 
 Every error is a class of `dqshell.errors`. Its `outcome` says what became of the statement.
+
+docs/reference/api.md lists the supported names. `connect` returns a `DatabaseConnection`; a `Connection` is the
+low-level one to a single node.
 """
 
 from importlib import import_module

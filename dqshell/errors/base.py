@@ -73,6 +73,8 @@ def _beginning_with(caution: str, text: str) -> str:
 class Error(Exception):
     """Any error that dqshell reports.
 
+        outcome    what became of the statement
+        exit_code  that of a program which ends with this error
         message    all of it in words, for people; our code never searches it
         reason     what happened, without any later additions; the text of the server, if it sent the error
         context    where it happened, such as "line 12"; or ""

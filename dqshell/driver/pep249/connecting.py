@@ -23,6 +23,9 @@ def connect(
 
     `servers`: addresses, a DSN, or the name of a cluster, like "prod". `settings`: those of a cluster in the
     configuration file, like `exactly_once=True`. What is not given is looked up as for the command line. Raises Error.
+
+    Pass `begin="sqlite3"`, above all in a server or a pool. By default, even a query begins a transaction, and
+    transactions that always overlap can crash a leader of dqlite 1.18.2 or later.
     """
     is_autocommit = autocommit_flag(autocommit)
     if database is not None:

@@ -72,7 +72,12 @@ _BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
 
 
 class Connection:
-    """A connection of PEP 249. Use it from one thread at a time. Its `session` can do what PEP 249 does not know."""
+    """A connection of PEP 249, as `connect` returns it. Use it from one thread at a time.
+
+    session       can do what PEP 249 does not know
+    row_factory   what new cursors get as their `row_factory`
+    text_factory  makes each text of a result from its bytes
+    """
 
     Warning, InternalError = Warning, InternalError
     Error, InterfaceError, DatabaseError = errors.Error, errors.InterfaceError, errors.DatabaseError
@@ -142,6 +147,7 @@ class Connection:
         return not self.session._state.link.kind.may(LOSES_RETURNING)
 
     def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
+        """A new cursor. `factory`, such as a subclass of Cursor, makes it from this connection."""
         self._check_open()
         self._notice_fork()
         return (factory or Cursor)(self)
@@ -340,7 +346,15 @@ NodeConnection.register(Connection)
 
 
 class Cursor:
-    """A cursor. Its rows arrive as they are fetched."""
+    """A cursor. Its rows arrive as they are fetched.
+
+    connection   the connection that it belongs to
+    description  seven items for each column, of which only the name is given; None after a statement without rows
+    rowcount     how many rows the last statement has changed; -1 if it is not one that changes rows
+    lastrowid    the id of the last inserted row, as `execute` has learned it; or None
+    arraysize    how many rows `fetchmany` returns by default
+    row_factory  makes each row from the cursor and a tuple; None leaves the tuple
+    """
 
     _rows: Unfetched | None = None
 
@@ -472,6 +486,7 @@ class Cursor:
         return list(self._remaining_rows())
 
     def close(self) -> None:
+        """Discard the unread rows, and refuse any further use."""
         self._drop_rows()
         self._is_closed = True
 

@@ -12,4 +12,5 @@ DateFromTicks, TimestampFromTicks = date.fromtimestamp, datetime.fromtimestamp
 
 
 def TimeFromTicks(ticks: float) -> time:  # noqa: N802
+    """The local time of day at so many seconds since 1970."""
     return time(*localtime(ticks)[3:6])
