@@ -93,7 +93,7 @@ class Application:
 
     @property
     def transport(self) -> str:
-        """How its nodes are reached; "" if `look` tells."""
+        """The name of the transport that reaches its nodes; "" if `look` reads that from its files."""
         return ""
 
     @property
@@ -109,7 +109,10 @@ class Application:
         return {"transport": self.transport, "database": self.database}
 
     def look(self, directory: str) -> dict[str, Setting]:
-        """The other settings, from its files in `directory`. Raises Absent, Denied."""
+        """Read the settings that are not `static`, such as the servers, from the application's files in `directory`.
+
+        Raises Absent, Denied.
+        """
         raise NotImplementedError
 
     def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
@@ -117,7 +120,7 @@ class Application:
         return self._find(variables)[1]
 
     def here(self, variables: Mapping[str, str]) -> Application:
-        """The application with the `home` that `find` has used. Raises as that does."""
+        """Return a copy whose `home` is the application's directory on this machine. Raises Absent, Denied."""
         places = self._places(variables)
         home = places[0] if len(places) == 1 else self._find(variables)[0]
         is_below_root = bool(root(variables)) and not variables.get(self.variable)
@@ -157,14 +160,17 @@ class Application:
         return existing
 
     def root_for(self, former: str, variables: Mapping[str, str]) -> str:
-        """The root of its `files` on this machine, which may have the snap where the `former` one had a package."""
+        """Choose the directory on this machine into which a member's saved `files` belong.
+
+        `former` is where they were saved from. That may differ, as when a snap has replaced a package.
+        """
         roots = [self.files.root_of(self.data_directory(place)) for place in self._places(variables)]
         if variables.get(self.variable):
             return roots[0]
         return next(filter(os.path.isdir, [former, *roots]), former)
 
     def is_beside(self, files: Folder) -> bool:
-        """Whether the family's file is beside this data directory."""
+        """Whether the file that `beside` names is next to this data directory, which marks it as this family's."""
         if not self.beside:
             return False
         try:
@@ -211,8 +217,10 @@ class Application:
         return self.upgrade is not None
 
     def resemblance(self, tables: Collection[str]) -> int:
-        """0 if a database with these tables is not of this family, 2 if it is surely this application's, otherwise
-        1."""
+        """Rate how much a database with these tables looks like this application's.
+
+        Returns 0 if it is not of this family, 2 if it is surely this application's, and otherwise 1.
+        """
         if not any(sign.issubset(tables) for sign in self.signs):
             return 0
         if self.own_table and self.own_table in tables:
@@ -228,7 +236,7 @@ class Application:
         return any(fnmatchcase(table, pattern) for pattern in self.cached_tables)
 
     def overlooks_restore_of(self, table: str) -> bool:
-        """The same for new rows in this table for which no trigger has fired."""
+        """Whether it must restart to notice a restore of this table, which fires no triggers."""
         return self.caches(table)
 
     def knows_members_by(self, table: str) -> bool:
@@ -236,7 +244,7 @@ class Application:
         return table in self.member_tables
 
     def data_elsewhere(self, tables: Collection[str]) -> str:
-        """If its own database has these tables: a sentence saying that most data is outside dqlite, or else ""."""
+        """Say in a sentence that most of its data is outside dqlite, if these tables show that; otherwise ""."""
         return ""
 
     def is_noise(self, table: str, changed: Iterable[str]) -> bool:
@@ -278,7 +286,7 @@ class Application:
     # Its commands. Each is "" if there is none, or we do not know it.
 
     def dqshell(self, *words: str) -> str:
-        """A command of ours for its cluster."""
+        """Build a command line of dqshell that works on this application's cluster."""
         if not self.home:  # the user has named the servers in another way
             return shell_command("dqshell", *words)
         return shell_command("dqshell", "-C", self.name, *words)
@@ -310,15 +318,18 @@ class Application:
     # Advice for a running cluster.
 
     def how_to_run(self, command: str, member: str = "one of the members") -> str:
-        """The end of a sentence for a command of its `tool`, which talks to the daemon of the machine that it is on."""
+        """Say where to run a command of its `tool`, as the end of a sentence.
+
+        The place matters, because the tool talks to the daemon of the machine that it is on.
+        """
         return f"go to {member}, and run:\n  {command}"
 
     def how_to_add(self) -> str:
-        """The same for `add_command`."""
+        """Say where and how to add a member, as the end of a sentence."""
         return self.how_to_run(self.add_command())
 
     def how_to_remove(self, name: str, address: str, is_lost: bool) -> str:
-        """The same for `remove_command`."""
+        """Say where and how to remove a member, as the end of a sentence."""
         return self.how_to_run(self.remove_command(name, address, is_lost), "another member")
 
     def how_to_restart_all(self, at_once: bool = False) -> str:

@@ -158,7 +158,10 @@ class LeadershipRound:
             self._listener.notice(f"the leadership stays on {leader.address}: {better[0].address} {better[0].avoided}")
 
     def note_dead_voters(self, relied_on: Collection[str]) -> None:
-        """A voter that has died takes no leadership, and names no leader. That is no fault of the network."""
+        """Record as NotAnswering each voter in `relied_on` that has failed the check and no longer answers.
+
+        A dead voter neither takes the leadership nor names a leader, which would otherwise be blamed on the network.
+        """
         failed = self.findings.failed
         for node in self._view.voters:
             if (
@@ -174,7 +177,7 @@ class LeadershipRound:
         return [one.changed(latency=self._latencies.get(one.address)) for one in self._policy.members(self._view)]
 
     def _look(self) -> None:
-        """Note who leads, and who names that node."""
+        """Ask the nodes again, and record the leader and the voters that follow it."""
         findings = self.findings
         view = self._view = look_again(self._target, self._listener, self._policy)
         assert view.leader is not None
@@ -227,7 +230,10 @@ class LeadershipRound:
             raise error.amended(detail=f"{address} was not elected", advice=self.findings.advice(address)) from None
 
     def _judge_first_leader(self) -> None:
-        """Forget that the first leader has led, unless it has handed over promptly."""
+        """Decide whether the node that led at the start has passed the check.
+
+        It has if it handed over promptly. Otherwise an election may have replaced it, so its turn does not count.
+        """
         first = self.findings.leaders[0]
         delay = self._delay_of_last_transfer()
         # A node that has passed an earlier check was in order until moments ago, or the others would not name it.
