@@ -86,7 +86,11 @@ def complete(screen: Screen, word: str) -> None:
 
 @pytest.mark.skipif(not shutil.which("lintian"), reason="there is no lintian")
 def test_lintian_finds_no_error(package: str) -> None:
-    done = subprocess.run(["lintian", "--fail-on", "error", package], capture_output=True, text=True, check=False)
+    words = ["lintian", "--fail-on", "error"]
+    if b"@" not in subprocess.check_output(["dpkg-deb", "--field", package, "Maintainer"]):
+        # Debian's own archive demands a mail address, and pyproject.toml has none.
+        words += ["--suppress-tags", "malformed-contact,bogus-mail-host-in-debian-changelog"]
+    done = subprocess.run([*words, package], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
