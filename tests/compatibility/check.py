@@ -5,6 +5,8 @@ installed release. What fails is a difference, and only those in differences.py 
 
 `newest` is for CI, which also runs today's suite. So it leaves out the files of tests that have not changed since. It
 also leaves out the tests of timing, which today's suite runs apart, on a quiet machine.
+
+`manual` runs the examples in the README and the docs of the newest release, with that release's tests of them.
 """
 
 from __future__ import annotations
@@ -17,25 +19,29 @@ import sys
 import tempfile
 from itertools import takewhile
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 from tests.isolation import is_isolated
 from tests.summary import note
 
+from . import manual
 from .differences import DIFFERENCES, RELEASES, UNRELIABLE
 from .rewriting import rewrite
-from .selection import marked_as_timing, select, unchanged_files
+from .selection import marked_as_timing, select, select_examples, unchanged_files
 from .wording import Wording
 
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent
 IN_PARALLEL = ["-n", "5", "--dist", "loadfile"]  # for two cores: most of the time they wait
+# For the tests of a release. They cannot know what a later Python deprecates.
+AGAINST_TODAY = ["-p", f"tests.{HERE.name}.today", "-W", "ignore::DeprecationWarning"]
 
 
 def main(arguments: list[str]) -> int:
     named = list(takewhile(lambda word: not word.startswith("-"), arguments))
     options = arguments[len(named) :]
-    releases = [find_release(name) for name in named or RELEASES]
+    releases = [find_release("newest" if named == ["manual"] else name) for name in named or RELEASES]
     if not is_isolated():
         sys.exit(
             "Nothing was checked. The tests of releases name addresses of others, to which `recover` would connect. So "
@@ -44,8 +50,11 @@ def main(arguments: list[str]) -> int:
     problems = []
     for release in releases:
         with tempfile.TemporaryDirectory(prefix="dqshell-") as directory:
-            failed = find_differences(release, Path(directory), options, only_changed=named == ["newest"])
-        problems += judge(release, failed, is_complete=not options)
+            if named == ["manual"]:
+                problems += replay_manual(release, Path(directory), options)
+            else:
+                failed = find_differences(release, Path(directory), options, only_changed=named == ["newest"])
+                problems += judge(release, failed, is_complete=not options)
     print("\n".join(problems) or f"Today's program keeps the promises of {', '.join(releases)}.")
     return 1 if problems else 0
 
@@ -64,8 +73,8 @@ def find_release(name: str) -> str:
     return release
 
 
-def find_differences(release: str, directory: Path, options: list[str], *, only_changed: bool) -> set[str]:
-    """The names of the tests that fail."""
+def unpack(release: str, directory: Path) -> tuple[Path, dict[str, str]]:
+    """Unpack and install a release. Returns its source, and the environment variables for tests."""
     tree, installed, home = directory / "tree", directory / "installed", directory / "home"
     directory.chmod(0o755)  # some tests run the program as another user
     tree.mkdir()
@@ -83,6 +92,14 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
     ]
     subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
     shutil.rmtree(tree / "tests" / HERE.name, ignore_errors=True)  # today's takes its place
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("XDG_")}
+    variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed), "DQSHELL_TEST_RELEASED_COMMIT": release}
+    return tree, variables
+
+
+def find_differences(release: str, directory: Path, options: list[str], *, only_changed: bool) -> set[str]:
+    """The names of the tests that fail."""
+    tree, variables = unpack(release, directory)
     left_out = set()  # whole files, and single tests
     if only_changed:
         left_out = unchanged_files(tree, ROOT) | marked_as_timing(ROOT)
@@ -95,14 +112,49 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
         report(f"skipped (1): {test} of {release}: {UNRELIABLE[test]}")
     (tree / "tests" / HERE.name).symlink_to(HERE)
 
-    variables = {name: value for name, value in os.environ.items() if not name.startswith("XDG_")}
-    variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed), "DQSHELL_TEST_RELEASED_COMMIT": release}
     print(f"{release}: what it stored and printed", flush=True)
     failed = run_and_show(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
     print(f"{release}: its own tests", flush=True)
-    # The tests of a release cannot know what a later Python deprecates.
-    own_options = ["-p", f"tests.{HERE.name}.today", "-W", "ignore::DeprecationWarning", *options]
-    return failed | run_and_show(release, tree, tests, own_options, variables)
+    return failed | run_and_show(release, tree, tests, [*AGAINST_TODAY, *options], variables)
+
+
+def replay_manual(release: str, directory: Path, options: list[str]) -> list[str]:
+    """One line for each problem."""
+    tree, variables = unpack(release, directory)
+    rewrite(tree, Wording.of_package(tree / "dqshell"))
+    tests = select_examples(tree)
+    if not tests:
+        return [f"{release}: no test of its manual was found, so nothing was replayed."]
+    (tree / "tests" / HERE.name).symlink_to(HERE)
+
+    def replay(chosen: list[str], program: str) -> tuple[set[str], dict[str, Any]]:
+        notes = tempfile.mkdtemp(dir=directory)
+        words = [*AGAINST_TODAY, "-p", f"tests.{HERE.name}.replaying", *options]
+        failed = run_and_show(release, tree, chosen, words, variables | {manual.NOTES: notes, manual.PROGRAM: program})
+        return failed, manual.read_notes(Path(notes))
+
+    print(f"{release}: its manual, with today's program", flush=True)
+    failed, notes = replay(tests, str(ROOT))
+    problems = []
+    if on_a_terminal := sorted(test for test, note in notes.items() if note["runs"]):
+        print(f"{release}: its console blocks with its own program, because a screen shows no exit codes", flush=True)
+        _, released = replay(on_a_terminal, variables["DQSHELL_TEST_RELEASED"])
+        problems += [f"{release}: {test} fails with the release itself." for test in {*on_a_terminal} - {*released}]
+        for test, difference in manual.other_exit_codes(released, notes).items():
+            print(f"{test}: {difference}")
+            failed.add(test)
+
+    replayed, left_out = manual.count_blocks(tree, notes)
+    print("Not replayed in full, each with its first such line:", *left_out, sep="\n  ")
+    counts = ", ".join(f"{replayed[language]} {language}" for language in manual.LANGUAGES)
+    print(f"{release}: {replayed.total()} blocks of its manual were replayed ({counts}).")
+    report(
+        f"skipped ({len(left_out)}): blocks in the manual of {release} that need hosts or other programs, or whose "
+        "test is missing, replaces a part of the program, or did not pass. docs/internals is not counted."
+    )
+    if not replayed or (not options and len(replayed) < len(manual.LANGUAGES)):
+        problems.append(f"{release}: too little of its manual was replayed ({counts}).")
+    return problems + judge(release, failed, is_complete=False)
 
 
 def run_and_show(release: str, root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:

@@ -19,10 +19,25 @@ _INCIDENTAL = re.compile(
 )
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _UNFIT = "replaces a part of the program, or waits for the words of a message"
+_EXAMPLE = "takes a block from a page of the manual"
 
 
 def select(tree: Path) -> list[str]:
     """The tests in a rewritten release, as pytest names them."""
+    return [test for test, reached in _tests(tree).items() if _is_promised(test, reached)]
+
+
+def select_examples(tree: Path) -> list[str]:
+    """The tests in a rewritten release that run blocks of its manual, and need no separate hosts."""
+    return [
+        test
+        for test, reached in _tests(tree).items()
+        if _EXAMPLE in reached and _UNFIT not in reached and not test.startswith("tests/hosts/")
+    ]
+
+
+def _tests(tree: Path) -> dict[str, set[str]]:
+    """Each test, with the full names of all that it uses."""
     uses: dict[str, set[str]] = {}
     tests: dict[str, str] = {}
     for file in sorted((tree / "tests").rglob("*.py")):
@@ -32,7 +47,7 @@ def select(tree: Path) -> list[str]:
             uses.setdefault(f"{module}.{name}", set()).update(used)
             if file.name.startswith("test_") and name.startswith(("test_", "Test")) and not _LEFT_OUT.fullmatch(path):
                 tests[f"{path}::{name}"] = f"{module}.{name}"
-    return [test for test, name in tests.items() if _is_promised(test, _reached(name, uses))]
+    return {test: _reached(name, uses) for test, name in tests.items()}
 
 
 def unchanged_files(tree: Path, today: Path) -> set[str]:
@@ -116,6 +131,8 @@ def _uses(definition: ast.stmt, module: str) -> set[str]:
         match node:
             case ast.Name(name):
                 used.add(f"{module}.{name}")
+            case ast.Constant(str(pattern)) if pattern.startswith("^```"):
+                used.add(_EXAMPLE)
             case ast.arg(name) | ast.Call(ast.Attribute(_, "usefixtures"), [ast.Constant(name), *_]):
                 used.update(f"{place}.{name}" for place in with_fixtures)
             case ast.ImportFrom(source, [imported]):

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.compatibility import check
+from tests.compatibility import check, manual
 from tests.compatibility.differences import RELEASES, Difference
 from tests.compatibility.rewriting import rewrite
-from tests.compatibility.selection import marked_as_timing, select, unchanged_files
+from tests.compatibility.selection import marked_as_timing, select, select_examples, unchanged_files
 from tests.compatibility.wording import Wording
 
 SOURCE = ["error: ", "there is no table ", " leads already", "line "]
@@ -140,3 +140,45 @@ def test_only_files_that_are_still_the_same_are_left_to_todays_suite(tmp_path: P
         for name, text in files.items():
             (tmp_path / tree / "tests" / f"test_{name}.py").write_text(text)
     assert unchanged_files(tmp_path / "release", tmp_path / "today") == {"tests/test_same.py", "tests/test_marked.py"}
+
+
+def test_the_tests_that_take_blocks_from_todays_manual_will_be_selected(tmp_path: Path) -> None:
+    for name in "tests/test_readme.py", "tests/guides/test_elections.py", "tests/hosts/pages.py":
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        shutil.copy(check.ROOT / name, tmp_path / name)
+    selected = {test.partition("::")[2] for test in select_examples(tmp_path)}
+    assert "test_the_index_lists_every_page" not in selected
+    assert selected >= {
+        "test_every_console_block_shows_what_happens",
+        "test_examples_of_the_library_run",
+        "test_the_state_before_a_mistake_is_restored_from_an_archive",
+    }
+
+
+@pytest.mark.parametrize(
+    ("message", "result", "holds"),
+    [
+        ("node1 is the leader", "2", True),
+        ("node2 is the leader", "2", False),
+        ("node1 leads already", "12", False),
+        ("node1 leads already", "2\n3", False),
+    ],
+)
+def test_only_the_prose_of_a_console_block_may_differ(message: str, result: str, holds: bool) -> None:
+    block = "$ transfer node1\n{}\n$ count\n{}"
+    example = block.format("node1 leads already", "2")
+    assert manual.shows_each_output(block.format(message, result), example, Wording(SOURCE), str.__eq__) == holds
+
+
+def test_the_exit_codes_of_a_console_block_are_those_of_the_release() -> None:
+    released = {test: {"runs": [["6", "health -s 127.0.0.1:9001"]]} for test in ("same", "other")}
+    today = {test: {"runs": [[code, "health -s 127.0.0.1:9011"]]} for test, code in [("same", "6"), ("other", "0")]}
+    assert list(manual.other_exit_codes(released, today)) == ["other"]
+
+
+def test_a_block_counts_only_if_all_its_lines_were_typed(tmp_path: Path) -> None:
+    (tmp_path / "README.md").write_text("```sh\none\n```\n```sh\ntwo\nthree\n```\n")
+    assert manual.count_blocks(tmp_path, {"test": {"examples": ["one\n", "two"]}}) == (
+        {"sh": 1},
+        ["README.md:4: three"],
+    )

@@ -18,14 +18,15 @@ from .wording import Wording
 
 __all__ = ["Environment", "run"]  # for runs inside the process of the tests
 
-_wording = Wording.of_package(Path(released.__file__).parent)
-equal = _wording.equal
-contains = _wording.contains
+wording = Wording.of_package(Path(released.__file__).parent)
+equal = wording.equal
+contains = wording.contains
+shows = wording.shows
 
 
 def message(value: Any) -> Any:
     """Note that a text, or each text in a list, is a message of the library."""
-    _wording.messages += [text for text in (value if isinstance(value, list) else [value]) if isinstance(text, str)]
+    wording.messages += [text for text in (value if isinstance(value, list) else [value]) if isinstance(text, str)]
     return value
 
 
@@ -43,7 +44,7 @@ def _is_reworded(found: Any, expected: Any) -> bool:
 
 
 def matches(function: Callable[..., Any], pattern: Any, found: Any, *flags: int) -> bool:
-    return bool(function(pattern, found, *flags)) or _wording.is_message(found, pattern)
+    return bool(function(pattern, found, *flags)) or wording.is_message(found, pattern)
 
 
 @pytest.fixture
@@ -72,9 +73,9 @@ def _without_wording(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyP
 
     def note_stderr(run: Finished, *arguments: Any) -> None:
         finish(run, *arguments)
-        _wording.messages += [run.stderr, *details()]
+        wording.messages += [run.stderr, *details()]
 
-    _wording.messages.clear()
+    wording.messages.clear()
     monkeypatch.setattr(Finished, "__init__", note_stderr)
     if request.path.name == "test_readme.py":
         monkeypatch.setattr(request.module.Ports, "fits", _lenient(request.module))
@@ -84,15 +85,15 @@ def _lenient(examples: Any) -> Callable[[Any, str, str], bool]:
     """Replace the comparison of a screen with an example. The exact one goes first: it tells which node is which."""
     fits_exactly = examples.Ports.fits
 
-    def shows(example: str, screen: str) -> bool:
-        return _wording.shows(examples._levelled(screen), examples._levelled(example))
+    def is_shown(example: str, screen: str) -> bool:
+        return shows(examples._levelled(screen), examples._levelled(example))
 
     def fits(ports: Any, example: str, screen: str) -> bool:
         with_new_fields = re.sub(r"\}(?=[,\]]?$)", ",...}", example, flags=re.MULTILINE)  # at the end of JSON objects
         if fits_exactly(ports, example, screen) or fits_exactly(ports, with_new_fields, screen):
             return True
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(examples, "_matches", shows)
+            patch.setattr(examples, "_matches", is_shown)
             return bool(fits_exactly(ports, example, screen))
 
     return fits
@@ -106,6 +107,6 @@ def pytest_runtest_call() -> Generator[None, None, None]:
     except (ValueError, IndexError, TypeError, AttributeError, StopIteration):
         statement = str(pytest.ExceptionInfo.from_current().traceback[-1].statement)
         texts = re.findall("'[^']*'", statement)
-        if re.search(r"\.(stderr|first|heard)\b", statement) or any(map(_wording.is_prose, texts)):
+        if re.search(r"\.(stderr|first|heard)\b", statement) or any(map(wording.is_prose, texts)):
             pytest.skip("the rest depends on the wording of a message")
         raise
