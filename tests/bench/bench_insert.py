@@ -1,7 +1,7 @@
-"""The CPU time of one INSERT in the library, beside that of a bare client and of the driver dqlite-dbapi.
+"""The CPU time of one INSERT in the library, beside a bare client, the last release and the driver dqlite-dbapi.
 
-Run it by `./dev bench insert`. Three processes take turns on three nodes; ratios are taken pair by pair.
-That driver needs Python 3.13, so all three use the newest Python of this machine, in a temporary environment.
+Run it by `./dev bench insert`. Four processes take turns on three nodes; ratios are taken pair by pair.
+That driver needs Python 3.13, so all four use the newest Python of this machine, in a temporary environment.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
 from tests.bench import bare, big
+from tests.compatibility.differences import RELEASES
 
 PEER, PEER_VERSION = "dqlite-dbapi", "0.8.0"
 ROOT = Path(__file__).parents[2]
@@ -86,9 +87,9 @@ def install_peer(folder: str) -> str:
     return f"{folder}/bin/python"
 
 
-def start(python: str, address: str, worker: str) -> subprocess.Popen[str]:
+def start(python: str, address: str, worker: str, tree: str | Path = ROOT) -> subprocess.Popen[str]:
     command = [python, "-c", worker, address, "demo"]  # Python imports from the current directory first
-    return subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen(command, cwd=tree, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def measure(worker: subprocess.Popen[str], manner: str) -> float:
@@ -97,13 +98,22 @@ def measure(worker: subprocess.Popen[str], manner: str) -> float:
 
 
 def main() -> None:
+    archive = subprocess.check_output(["git", "archive", RELEASES[0], "dqshell"], cwd=ROOT)
     with Sandbox.private(3, latency_ms=200) as sandbox, tempfile.TemporaryDirectory() as folder:
         run = partial(start, install_peer(folder), sandbox.addresses[0])
-        with run(WORKER) as library, run(PEER_WORKER) as peer, run(BARE_WORKER) as client:
+        subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+        with (
+            run(WORKER) as library,
+            run(WORKER, folder) as release,
+            run(PEER_WORKER) as peer,
+            run(BARE_WORKER) as client,
+        ):
+            workers = library, release, peer, client
             for manner in MANNERS:
-                turns = [[measure(worker, manner) for worker in (library, peer, client)] for _ in range(TURNS)]
-                ours, theirs, least = zip(*turns, strict=True)
+                turns = [[measure(worker, manner) for worker in workers] for _ in range(TURNS)]
+                ours, released, theirs, least = zip(*turns, strict=True)
                 print(f"{manner}: {big.compared(ours, least, 'bare client', 'us')}")
+                print(f"{manner}, beside the release: {big.compared(ours, released, RELEASES[0], 'us')}")
                 print(f"{manner}, beside the peer: {big.compared(ours, theirs, PEER, 'us')}", flush=True)
 
 

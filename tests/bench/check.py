@@ -36,6 +36,8 @@ GOALS = {
     "insert": [
         # A bare client. This is a ceiling for the guards and the tracking of outcomes.
         *[(f"{manner}:", "ratio", "<=", 6) for manner in _INSERTS],
+        # The last release. An upgrade must not slow a program down. The same code gives 1, so a tenth is for noise.
+        *[(f"{manner}, beside the release", "ratio", "<=", 1.1) for manner in (*_INSERTS, "commit")],
         # dqlite-dbapi. A program must not get slower by choosing our driver.
         *[(f"{manner}, beside the peer", "ratio", "<=", 1) for manner in (*_INSERTS, "commit")],
     ],
