@@ -19,7 +19,7 @@ from bisect import bisect
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from ...render.literals import identifier
+from ...render.literals import expression, identifier
 from ..changes import Change, Fields, changed_columns
 from ..lines import shown_value
 from .current_schema import CurrentTable, Present
@@ -67,9 +67,15 @@ class Merges:
         self.rows: dict[UndoneRow, Merge] = {}
         if partial:
             for table_plan in plan.changed:
-                for row in table_plan.rows:
-                    if merge := self._merge_of(table_plan.table, row):
-                        self.rows[row] = merge
+                self._add(table_plan.table, table_plan.rows)
+
+    def _add(self, table: CurrentTable, rows: Iterable[UndoneRow]) -> None:
+        """Leave out rows whose later values make a trigger or a constraint reject the old ones. One of them could
+        otherwise fail the whole script."""
+        merges = {row: merge for row in rows if (merge := self._merge_of(table, row))}
+        updates = {row: _setting_back(table, row, merge) for row, merge in merges.items()}
+        rejected = self._present.rejected(updates.values())
+        self.rows |= {row: merge for row, merge in merges.items() if updates[row] not in rejected}
 
     def _merge_of(self, table: CurrentTable, row: UndoneRow) -> Merge | None:
         ours = [change for _, change in row.changes]
@@ -179,6 +185,13 @@ class Merges:
     def _marked(self, table: CurrentTable, fields: Fields) -> set[str]:
         marks = marks_of(table, without(fields, self._later.timestamps[table.name].moving))
         return {name for mark in marks for name in mark}
+
+
+def _setting_back(table: CurrentTable, row: UndoneRow, merge: Merge) -> str:
+    old = only(row.before, merge.columns)
+    changes = ", ".join(f"{identifier(column)} = {expression(value)}" for column, value in old.items())
+    policy = " OR ABORT" if table.has_conflict_clause else ""
+    return f"UPDATE{policy} {identifier(table.name)} SET {changes} WHERE {has_key(table, row)}"
 
 
 def _updated_by(changes: Iterable[Change]) -> set[str]:
