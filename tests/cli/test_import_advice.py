@@ -90,3 +90,15 @@ def test_a_word_that_was_meant_as_a_file_gets_its_option(run, database, words):
     [line] = suggested(run(f"export {words} out.csv", DQSHELL_DATABASE="", DQSHELL_CREATE=""))
     assert run(line.replace("DATABASE", database).replace("TABLE", "books"), DQSHELL_DATABASE="").code == 0
     assert Path("out.csv").read_text() == "1,Emma\n"
+
+
+def test_the_header_of_a_spreadsheet_swaps_no_fields_in_an_update(run):
+    assert run("'CREATE TABLE staff(email PRIMARY KEY, first_name, last_name)'").code == 0
+    line = "import - staff --on-conflict update"
+    assert run(line, stdin="a@x,Ann,Lee\n").code == 0
+    for header in "Email,Surname,Given name", "E-mail,Last Name,First Name":
+        records = f"{header}\na@x,Lee,Anna\n"
+        done = run(line, stdin=records)
+        assert (done.code, run("export staff").stdout) == (2, "a@x|Ann|Lee\n")
+    assert run(f"{line} {done.stderr.splitlines()[-1]}", stdin=records).code == 0
+    assert run("export staff").stdout == "a@x|Anna|Lee\n"

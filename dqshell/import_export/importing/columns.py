@@ -123,13 +123,14 @@ class ColumnChoice:
         return self._columns_named(known, names, source), []
 
     def _check_for_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
-        """Warn if at least half of the fields of the first row are names of columns. An update is refused."""
-        columns = {fold(name): name for name, _ in known}
-        if not fields or 2 * len(columns.keys() & map(fold, fields)) < len(fields):
+        """Warn if at least half of the fields of the first row are names of columns. One stops an update."""
+        columns = {_bare(name): name for name, _ in known}
+        named = columns.keys() & map(_bare, fields)
+        if not named or (2 * len(named) < len(fields) and not self._plan.updates):
             return
-        unnamed = [name for name in columns.values() if fold(name) not in map(fold, fields)]
+        unnamed = [name for name in columns.values() if _bare(name) not in named]
         other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(columns) else "COLUMN"
-        names = ",".join(columns.get(fold(field), other) for field in fields)
+        names = ",".join(columns.get(_bare(field), other) for field in fields)
         problem = f"line {line} looks like a header, but does not match the columns of {self._table.shown}"
         way_on = f"To read the file by its header, use:\n  {shell_command('--skip', '1', '--columns', names)}"
         if self._plan.updates:  # it would overwrite rows from the wrong fields
@@ -279,6 +280,11 @@ def _are_columns(names: Sequence[str], columns: Columns) -> bool:
     known = {fold(name) for name, _ in columns}
     has_duplicates = len(named) < len(names)
     return not has_duplicates and (named == known or (len(named) > 1 and named < known))
+
+
+def _bare(name: str) -> str:
+    """Only the letters and digits of a name, so that a spreadsheet's "Last Name" equals last_name."""
+    return "".join(filter(str.isalnum, fold(name))) or name
 
 
 def _at_hand(records: Records) -> Iterator[Record]:
