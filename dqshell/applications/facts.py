@@ -209,7 +209,9 @@ class Recovered:
         """The addresses of these members, with their names."""
         described = []
         for member in members:
-            if name := self.names.get(member.id):
+            if member.address == "1":  # an LXD without a cluster has no real address
+                described.append("the server")
+            elif name := self.names.get(member.id):
                 described.append(f"{member.address} ({name})")
             else:
                 described.append(member.address)

@@ -58,6 +58,7 @@ def test_an_lxd_without_a_cluster_comes_back_also_after_an_earlier_recover(membe
     data = data_of(server)
     done = within("recover", data, "--keep", "1", "--yes")
     assert (done.code, "cluster add" in done.stdout, within("inspect", data).code) == (0, False, 0), done
+    assert "Start the server" in done.stdout
     check_unclustered(members)
 
     in_local_db(server, "INSERT INTO raft_nodes (id, address, role, name) VALUES (1, '1', 0, '')")  # as 0.6.0 did

@@ -44,7 +44,7 @@ class ApplicationCheck:
             return f"{table} refers to members by ids, and {self._source.name} has others for {renumbered}", whole
         if losing := [member.name for member in self._new_members() if self._has_rows(table, member)]:
             return (
-                f"{self._source.name} is older than the member {listed(losing)}, whose rows in {table} would be lost",
+                f"{self._source.name} was made before {listed(losing)} joined, whose rows in {table} would be lost",
                 f"Use a newer backup, or undo only the mistake: see `{shell_command('dqshell', 'history', '--help')}`.",
             )
         return None
@@ -85,7 +85,7 @@ class ApplicationCheck:
         new = listed([member.name for member in self._new_members()])
         for table in tables:
             if new and self._member_columns(self._source.query, table):
-                yield f"{self._source.name} is older than the member {new}, which gets no rows in {table} back"
+                yield f"{self._source.name} was made before {new} joined, whose rows in {table} do not come back"
         if overlooked := [table for table in tables if application.overlooks_restore_of(table)]:
             yield (
                 f"{application.title} may not notice the new rows of {listed(overlooked)} while it runs. Right after "

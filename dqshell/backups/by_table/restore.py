@@ -116,7 +116,7 @@ class TableRestore(restore.Restore):
                 return f"A foreign key is newer than {self.source.name}. {by_hand}"
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
-                return f"You cannot add {named(*others)}, because {obstacle}. {by_hand}"
+                return f"You cannot restore {named(*others)} too, because {obstacle}. {by_hand}"
             dangling = References(self.source.query, self._live, self._names + others, self._is_all_utf8).would_dangle()
         return f"To restore {named(*others)} too, {self._how_to_add(others)}"
 

@@ -87,6 +87,8 @@ class Operator(Administrator):
                 self.conditions.append("the test write succeeds")
             return plan
         if not declined:
+            if not quorum_check.is_needed(plan, node):
+                self.tell("with a database in DQSHELL_DATABASE, a test write would replace the moves of the leadership")
             leader = next(member for member in plan.before if member.leads)
             may_return = not must_not_lead_again(leader.address, self.target.network)
             checked = quorum_check.with_check(plan, node, may_return=may_return)

@@ -42,6 +42,7 @@ def test_a_test_write_or_else_the_quorum_check_comes_first(simulated, stop, line
     transfers, writes = note_transfers(simulated), simulated.sim.count("user_version =")
     planned = answer_yes(simulated, f"{line} --dry-run").said
     assert ("test write in 'db'" in planned, "1. check that" in planned) == (has_database, not has_database), planned
+    assert ("DQSHELL_DATABASE" in planned) != has_database, planned
     assert answer_yes(simulated, line).code == 0
     assert (simulated.sim.count("user_version =") - writes, len(transfers)) == ((1, 0) if has_database else (0, 1))
 
