@@ -129,7 +129,7 @@ def replay_manual(release: str, directory: Path, options: list[str]) -> list[str
 
     def replay(chosen: list[str], program: str) -> tuple[set[str], dict[str, Any]]:
         notes = tempfile.mkdtemp(dir=directory)
-        words = [*AGAINST_TODAY, "-p", f"tests.{HERE.name}.replaying", *options]
+        words = [*AGAINST_TODAY, "-p", f"tests.{HERE.name}.replaying", "--dist=load", *options]
         failed = run_and_show(release, tree, chosen, words, variables | {manual.NOTES: notes, manual.PROGRAM: program})
         return failed, manual.read_notes(Path(notes))
 

@@ -47,7 +47,12 @@ def other_exit_codes(released: dict[str, Any], today: dict[str, Any]) -> dict[st
 
 def _runs(note: Any) -> Counter[str]:
     """Ports and ids differ from run to run, and so does the order in which the commands of a pipe end."""
-    return Counter(f"exit code {code} for " + re.sub(r"\w*\d\w*", "N", words) for code, words in note["runs"])
+    runs: Counter[str] = Counter()
+    for code, words in note["runs"]:
+        # The guide to recovery asks right after the quorum is lost: it gets 6 until the leader steps down, and then 3.
+        shown = "3 or 6" if words == "health -q" and code in ("3", "6") else code
+        runs[f"exit code {shown} for " + re.sub(r"\w*\d\w*", "N", words)] += 1
+    return runs
 
 
 def count_blocks(tree: Path, notes: dict[str, Any]) -> tuple[Counter[str], list[str]]:

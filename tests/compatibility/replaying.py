@@ -74,5 +74,7 @@ def _note_console_blocks(request: pytest.FixtureRequest, monkeypatch: pytest.Mon
 def pytest_runtest_call(item: Any) -> Generator[None, None, None]:
     yield  # this raises unless the test has passed
     runs = (item.funcargs["tmp_path"] / ".exit-codes").read_text("utf-8").split("\0")[:-1]
-    note = {"test": item.nodeid, "examples": _examples, "runs": [run.split(" ", 1) for run in runs]}
+    database = item.funcargs.get("database", "library")  # a test of the library puts this name into its page
+    examples = [text.replace(f"'{database}'", '"library"').replace(database, "library") for text in _examples]
+    note = {"test": item.nodeid, "examples": examples, "runs": [run.split(" ", 1) for run in runs]}
     Path(os.environ[NOTES], quote(item.nodeid, safe="")).write_text(json.dumps(note), "utf-8")
