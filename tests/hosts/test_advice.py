@@ -120,7 +120,7 @@ def test_advice_for_a_configured_cluster_after_each_way_to_use_sudo(shop: Shop) 
     }
     for way, beginning in ways.items():
         host.as_root(f"{stock_shell} 'CREATE TABLE dqshell_restore_0123abcd (file)'")  # as a killed restore leaves it
-        command = advice(host, f"{way} health {shop.database}", "--clean-up").strip()
+        command = command_in(advice(host, f"{way} health {shop.database}", "--clean-up"))
         assert command.startswith(beginning)
         host.run(f"{command} && {command}")
         assert "dqshell_restore" not in host.as_root(f"{stock_shell} 'SELECT name FROM sqlite_master'").out

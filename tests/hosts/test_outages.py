@@ -43,7 +43,7 @@ def test_stopped_and_frozen_voters(shop: Shop) -> None:
     down = shop.hosts[:2]
     crash(shop, *down)
     for text in operator.health_everywhere("too few voters").values():
-        operator.start(*operator.hosts_in(re.search(r"start .*?\. ", text)[0]))
+        operator.start(*operator.hosts_in(re.search(r"start .*?\. |this machine, .* Start it", text)[0]))
     shop.check()
 
     shop.wait_for_voters(3)
