@@ -195,12 +195,9 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     except NoLeader as error:
         if step.node.answers or not step.findings.leaders:
             raise
-        advice = error.advice
-        if step.node.address not in advice:
-            advice = f"Start {step.node.address} if it is down. {advice}"
         raise error.amended(
             detail=f"the quorum check has failed, so {step.node.address} keeps its vote",
-            advice=f"Another voter may have a full disk, or be running a long query. {advice}".rstrip(),
+            advice=f"A full disk or a long query may block the others without {step.node.address}. {error.advice}",
         ) from None
 
 
