@@ -15,6 +15,8 @@ from tests.facts import Facts
 from tests.limits import AT_ONCE
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
@@ -34,6 +36,11 @@ KEYS = [
     "drained",
     "needs_restart",
 ]
+
+
+def wait_for_an_attempt(trace: Path, address: str) -> None:
+    """The socket of a refused connection is gone so soon that a busy machine may never see it."""
+    wait_until(lambda: trace.exists() and address in trace.read_text(), "it does not ask")
 
 
 def test_nodes_in_json_has_a_fixed_set_of_keys_for_every_node(fresh_cluster: ClusterFactory) -> None:
@@ -153,7 +160,7 @@ def test_a_leader_without_a_majority_is_doubted_and_with_fresh_refused(fresh_clu
     assert (fresh.code, fresh.stdout) == (3, "")
 
 
-def test_leader_is_waited_for_or_is_not(fresh_cluster: ClusterFactory) -> None:
+def test_leader_is_waited_for_or_is_not(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(1)
     address, id = cluster.addresses[0], str(cluster.nodes[0].id)
     assert within("-s", address, "leader", "--id").stdout == f"{id}\n"
@@ -161,21 +168,21 @@ def test_leader_is_waited_for_or_is_not(fresh_cluster: ClusterFactory) -> None:
     cluster.kill(1)
     for options in ([], ["--wait", "0"], ["--wait", "0.3"]):
         assert within("-s", address, "leader", *options).code == 3
-    with Running("-s", address, "leader", "--wait", "100") as waiting:
-        wait_until(waiting.has_begun_to_ask, "it does not ask")
+    with Running("-s", address, "leader", "--wait", "100", "--trace", str(tmp_path / "trace")) as waiting:
+        wait_for_an_attempt(tmp_path / "trace", address)
         cluster.start(1)
         assert waiting.finish().stdout == f"{address}\n", "also for a node that is not there yet"
 
 
-def test_a_whole_cluster_that_is_known_is_waited_for(fresh_cluster: ClusterFactory) -> None:
+def test_a_whole_cluster_that_is_known_is_waited_for(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(3)
     address = cluster.addresses[0]
     assert within("-s", address, "leader").code == 0
     for number in 1, 2, 3:
         cluster.kill(number)
     assert within("-s", address, "leader").code == 3
-    with Running("-s", address, "leader", "--wait", "100") as waiting:
-        wait_until(waiting.has_begun_to_ask, "it does not ask")
+    with Running("-s", address, "leader", "--wait", "100", "--trace", str(tmp_path / "trace")) as waiting:
+        wait_for_an_attempt(tmp_path / "trace", address)
         for number in 1, 2, 3:
             cluster.start(number)
         assert waiting.finish().stdout.strip() in cluster.addresses

@@ -7,11 +7,14 @@ from dataclasses import dataclass
 # The newest comes first.
 RELEASES = ["a767664", "c5949ce", "242daa3", "ee6b721", "ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]
 
+_BRIEF_SOCKET = "it watches for the socket of a refused connection, which a busy machine may never see"
 _SLOW_HANDOVER = "it does not count the transfers that a quorum check adds after a slow handover"
 
 # Tests that fail by chance, although the program is right. Each is mended in today's suite.
 UNRELIABLE = {
     "tests/cli/test_choice_of_leader.py::test_the_settings_choose_the_leader": _SLOW_HANDOVER,
+    "tests/cli/test_cluster_commands.py::test_a_whole_cluster_that_is_known_is_waited_for": _BRIEF_SOCKET,
+    "tests/cli/test_cluster_commands.py::test_leader_is_waited_for_or_is_not": _BRIEF_SOCKET,
     "tests/cli/test_compare.py::test_an_altered_snapshot_is_found": "an old server may drop the altered WAL meanwhile",
     "tests/cli/test_copies.py::test_the_memory_that_a_copy_needs_does_not_grow_with_it": (
         "its limit includes the modules that a backup imports, so on Python 3.15 the release itself reaches it"
@@ -35,6 +38,7 @@ class Difference:
     in which each one fails. The name of a test stands for all its parameters, and that of a file for all its tests.
 
     `sometimes`: whether they fail depends on the server's version or on timing, so it is no surprise if they pass.
+    Also set it for a test that only `./dev released manual` runs.
     """
 
     mended: str

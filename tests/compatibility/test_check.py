@@ -171,8 +171,8 @@ def test_only_the_prose_of_a_console_block_may_differ(message: str, result: str,
 
 
 def test_the_exit_codes_of_a_console_block_are_those_of_the_release() -> None:
-    released = {test: {"runs": [["6", "health -s 127.0.0.1:9001"]]} for test in ("same", "other")}
-    today = {test: {"runs": [[code, "health -s 127.0.0.1:9011"]]} for test, code in [("same", "6"), ("other", "0")]}
+    released = {test: {"runs": [["6", "health -s a.invalid:9001"]]} for test in ("same", "other")}
+    today = {test: {"runs": [[code, "health -s a.invalid:9011"]]} for test, code in [("same", "6"), ("other", "0")]}
     assert list(manual.other_exit_codes(released, today)) == ["other"]
 
 
