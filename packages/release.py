@@ -29,6 +29,7 @@ BUILD = f"./dev packages {WORK}/packages"
 
 CHECKS = {
     "ci": ".ci/run",
+    "combinations": ".ci/run --rest",
     "manual": "./dev released manual",
     "deb": "./dev deb --test",
     "applications": 'PATH={folder}:"$PATH" ./dev peers -n 3',
@@ -126,6 +127,7 @@ def run(step: Step) -> bool:
     log, summary = WORK / f"{step.name}.log", WORK / f"{step.name}.summary"
     summary.touch()
     variables = {**os.environ, "DQSHELL_TEST_SUMMARY": str(summary.resolve())}
+    variables.pop("DQSHELL_TEST_LAUNCHER", None)  # each check chooses its own libdqlite
     print(f"running {step.name}: {step.command}", flush=True)
     begun = time.monotonic()
     with log.open("wb") as output:

@@ -1,4 +1,7 @@
-"""Let `./dev test` run a few cases of a large matrix. `@pytest.mark.sampled(3)` marks all but three as slow."""
+"""Let `./dev test` run a few cases of a large matrix, CI some more, and a release all.
+
+`@pytest.mark.sampled(3)` marks all but three cases as slow, and all but nine also as exhaustive.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,8 @@ from collections import defaultdict
 from random import Random
 
 import pytest
+
+_TIMES_AS_MANY_IN_CI = 3
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m chooses
@@ -18,3 +23,5 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
         Random(name).shuffle(cases)  # the same each time. Every n-th case could miss a whole column
         for case in cases[size:]:
             case.add_marker(pytest.mark.slow)
+        for case in cases[size * _TIMES_AS_MANY_IN_CI :]:
+            case.add_marker(pytest.mark.exhaustive)

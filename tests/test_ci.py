@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import sys
+from itertools import product
 
 import pytest
 
@@ -94,6 +95,19 @@ def test_a_missing_server_fails_ci(tmp_path, chore, code):
     (tmp_path / "dev").write_text(f"#!/bin/sh\n{chore}\n")
     (tmp_path / "dev").chmod(0o755)
     assert subprocess.run(["bash", tmp_path / ".ci/run"], capture_output=True, check=False).returncode == code
+
+
+def test_ci_and_its_rest_together_run_each_test_once_on_each_server_that_matters(tmp_path):
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "dev").write_text('#!/bin/sh\nIFS="|"\necho "$*" >>calls\n')
+    (tmp_path / "dev").chmod(0o755)
+    subprocess.run(".ci/run && .ci/run --rest", shell=True, cwd=tmp_path, capture_output=True, check=True)
+    runs = re.findall(r"(\w+)\|--marked\|([^|]+)", (tmp_path / "calls").read_text())
+    runs.append(("test", "not slow and not costly"))  # the README's command
+    for costly, servers, slowness in product([False, True], [False, True], range(3)):
+        marks = {"nodes": True, "costly": costly, "servers": servers, "slow": slowness > 0, "exhaustive": slowness > 1}
+        chosen = sorted(server for server, expression in runs if eval(expression, {}, marks))
+        assert chosen == (["forky", "test", "trixie"] if servers or not slowness else ["forky"]), marks
 
 
 def test_without_a_mirror_no_test_runs_on_the_wrong_server(tmp_path):

@@ -62,8 +62,8 @@ def test_a_complete_release_runs_the_named_programs_and_leaves_checksums(clone):
 
 
 def test_it_names_the_checks_and_tests_that_it_has_skipped(clone):
-    done = release(clone, "--skip", "ci", hosts='echo "skipped (2): no IPv6" >>"$DQSHELL_TEST_SUMMARY"')
-    assert done.stdout.endswith("skipped: ci, applications, aftermath\n"), done
+    done = release(clone, "--skip", "ci", "combinations", hosts='echo "skipped (2): no IPv6" >>"$DQSHELL_TEST_SUMMARY"')
+    assert done.stdout.endswith("skipped: ci, combinations, applications, aftermath\n"), done
     assert ".ci/run" not in (clone / "build/calls").read_text()
     record = (clone / "dist/1.2.3/checks.txt").read_text()
     for words in "SKIPPED ci", "SKIPPED aftermath", "passed  hosts", "skipped (2): no IPv6":

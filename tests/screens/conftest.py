@@ -10,7 +10,9 @@ from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS  # noqa: E402
 from tests.screens.desk import COLUMNS, IS_WRITING, NODES, opened  # noqa: E402
 
 # The release of libdqlite does not change how lines are wrapped, and CI runs a slow test only on the newest.
-_OTHER_WIDTHS = [] if IS_WRITING else [pytest.param(columns, marks=pytest.mark.slow) for columns in (40, 200)]
+_NARROW = pytest.param(40, marks=pytest.mark.slow)
+_WIDE = pytest.param(200, marks=[pytest.mark.slow, pytest.mark.exhaustive])
+_OTHER_WIDTHS = [] if IS_WRITING else [_NARROW, _WIDE]
 
 
 @pytest.fixture(params=[COLUMNS, *_OTHER_WIDTHS])
