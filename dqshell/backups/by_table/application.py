@@ -85,7 +85,7 @@ class ApplicationCheck:
         new = listed([member.name for member in self._new_members()])
         for table in tables:
             if new and self._member_columns(self._source.query, table):
-                yield f"{self._source.name} was made before {new} joined, whose rows in {table} do not come back"
+                yield f"{self._source.name} was made before {new} joined, so it has no rows in {table} for them"
         if overlooked := [table for table in tables if application.overlooks_restore_of(table)]:
             yield (
                 f"{application.title} may not notice the new rows of {listed(overlooked)} while it runs. Right after "

@@ -195,9 +195,10 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     except NoLeader as error:
         if step.node.answers or not step.findings.leaders:
             raise
+        way_on = error.advice or f"Start {step.node.address} if it is down."
         raise error.amended(
             detail=f"the quorum check has failed, so {step.node.address} keeps its vote",
-            advice=f"A full disk or a long query may block the others without {step.node.address}. {error.advice}",
+            advice=f"Another voter may have a full disk, or be running a long query. {way_on}",
         ) from None
 
 
