@@ -87,6 +87,10 @@ def test_a_row_stays_if_old_and_new_values_may_not_fit_together(after_undo, cons
 
 
 AUDIT = "CREATE TABLE audit(id)", "CREATE TRIGGER a AFTER UPDATE ON p BEGIN INSERT INTO audit VALUES (new.id); END"
+DANGLING = (
+    "CREATE TABLE audit(id REFERENCES p)",
+    "CREATE TRIGGER a AFTER UPDATE OF price ON p WHEN new.stock = 9 BEGIN INSERT INTO audit VALUES (99); END",
+)
 FREEZE = "CREATE TRIGGER f BEFORE UPDATE OF price ON p WHEN old.stock = 9 BEGIN SELECT raise({}, 'frozen'); END"
 
 
@@ -95,11 +99,13 @@ FREEZE = "CREATE TRIGGER f BEFORE UPDATE OF price ON p WHEN old.stock = 9 BEGIN 
     [
         *[(*products(), FREEZE.format(action)) for action in ("ABORT", "FAIL", "ROLLBACK")],
         (*products(more=", CHECK (stock < 9 OR price = 0)"), *AUDIT),
+        products(more=", CHECK (stock < 9 OR price = 0 OR json(name))"),
+        (*products(), *DANGLING),
         (*products(), "CREATE UNIQUE INDEX i ON p(price) WHERE stock > 7", *AUDIT),
     ],
 )
 def test_a_row_that_rejects_its_old_value_does_not_keep_the_others_from_theirs(tmp_path, schema):
-    later = SALE, "UPDATE p SET stock = 9 WHERE id = 2", "INSERT INTO p VALUES (4, 'egg', 20, 8)"
+    later = "UPDATE p SET stock = 9 WHERE id = 2", "INSERT INTO p VALUES (4, 'egg', 20, 8)"
     history = History(tmp_path, schema, MISTAKE, later)
     said, _ = run(history.connection, history.script(2, partial=True))
     assert history.connection.execute("SELECT price FROM p ORDER BY id").fetchall() == [(10,), (0,), (30,), (20,)]

@@ -15,7 +15,7 @@
     script          the statements
     result          those of them that check the result, and commit or roll back
     findings        how both note what they find
-    rehearsal       what to advise if they fail
+    rehearsal       whether they would succeed, and what to advise if they fail
 
 The log decides which row is which. The cluster may have changed after the log's end, so the script also compares the
 rows itself, inside its transaction.
@@ -36,10 +36,10 @@ from .later import Later
 from .merges import Merges
 from .parents import Parents
 from .plan import make_plan
-from .rehearsal import find_advice
+from .rehearsal import find_advice, succeeds
 from .result import with_advice
 from .rows import Span, Undone, read_undone
-from .script import UndoScript
+from .script import FINDS_MERGED, UndoScript
 from .signature import Signatures
 
 __all__ = ["Span", "Undone", "read_undone", "undo", "undo_with_advice"]
@@ -49,6 +49,21 @@ _log = Logger(__name__)
 
 def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
     """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
+    lines = _write_script(log, undone, partial=partial, may_merge=partial)
+    # A trigger or a constraint may reject an old value beside a later one. That must not cost the other rows.
+    if FINDS_MERGED in lines and not _would_succeed(log, undone, lines):
+        plain = _write_script(log, undone, partial=True, may_merge=False)
+        if _would_succeed(log, undone, plain):
+            return plain
+    return lines
+
+
+def _would_succeed(log: Log, undone: Undone, lines: Sequence[str]) -> bool:
+    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
+        return succeeds(copy.connection, lines)
+
+
+def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -> Sequence[str]:
     _log.debug(
         "undoing %d entries, which changed %d rows and %d definitions",
         len(undone.entries),
@@ -71,7 +86,7 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
             len(plan.conflicts),
         )
         parents = Parents(identity, present, application_of(undone.tables))
-        merges = Merges(plan, present, later, parents, partial=partial)
+        merges = Merges(plan, present, later, parents, is_on=may_merge)
         checks = Checks(plan, present, identity, parents, merges, partial=partial)
         return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
@@ -206,24 +206,6 @@ class Present:
         finally:
             self._connection.rollback()
         return False
-
-    def rejected(self, statements: Iterable[str]) -> set[str]:
-        """Try these statements in turn, and return those that a constraint or a trigger rejects. Nothing is kept."""
-        rejected = set()
-        try:
-            for statement in statements:
-                if not self._connection.in_transaction:  # also after a trigger has rolled back
-                    self.rows("BEGIN")
-                    self.rows("PRAGMA defer_foreign_keys=ON")
-                try:
-                    self.rows(statement)
-                except sqlite3.IntegrityError:
-                    rejected.add(statement)
-                except sqlite3.OperationalError:  # a trigger needs a function that only the node has
-                    continue
-        finally:
-            self._connection.rollback()
-        return rejected
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
         """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""

@@ -19,7 +19,7 @@ from bisect import bisect
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from ...render.literals import expression, identifier
+from ...render.literals import identifier
 from ..changes import Change, Fields, changed_columns
 from ..lines import shown_value
 from .current_schema import CurrentTable, Present
@@ -59,23 +59,17 @@ def is_merged(table: CurrentTable, row: UndoneRow) -> str:
 class Merges:
     """Finds the `rows` of a plan that may be merged with later changes, and writes the conditions for that."""
 
-    def __init__(self, plan: UndoPlan, present: Present, later: Later, parents: Parents, *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, present: Present, later: Later, parents: Parents, *, is_on: bool) -> None:
         self._present = present
         self._later = later
         self._parents = parents
         self._steady_ids: dict[str, list[int]] = {}
         self.rows: dict[UndoneRow, Merge] = {}
-        if partial:
+        if is_on:
             for table_plan in plan.changed:
-                self._add(table_plan.table, table_plan.rows)
-
-    def _add(self, table: CurrentTable, rows: Iterable[UndoneRow]) -> None:
-        """Leave out rows whose later values make a trigger or a constraint reject the old ones. One of them could
-        otherwise fail the whole script."""
-        merges = {row: merge for row in rows if (merge := self._merge_of(table, row))}
-        updates = {row: _setting_back(table, row, merge) for row, merge in merges.items()}
-        rejected = self._present.rejected(updates.values())
-        self.rows |= {row: merge for row, merge in merges.items() if updates[row] not in rejected}
+                for row in table_plan.rows:
+                    if merge := self._merge_of(table_plan.table, row):
+                        self.rows[row] = merge
 
     def _merge_of(self, table: CurrentTable, row: UndoneRow) -> Merge | None:
         ours = [change for _, change in row.changes]
@@ -185,13 +179,6 @@ class Merges:
     def _marked(self, table: CurrentTable, fields: Fields) -> set[str]:
         marks = marks_of(table, without(fields, self._later.timestamps[table.name].moving))
         return {name for mark in marks for name in mark}
-
-
-def _setting_back(table: CurrentTable, row: UndoneRow, merge: Merge) -> str:
-    old = only(row.before, merge.columns)
-    changes = ", ".join(f"{identifier(column)} = {expression(value)}" for column, value in old.items())
-    policy = " OR ABORT" if table.has_conflict_clause else ""
-    return f"UPDATE{policy} {identifier(table.name)} SET {changes} WHERE {has_key(table, row)}"
 
 
 def _updated_by(changes: Iterable[Change]) -> set[str]:

@@ -1,4 +1,4 @@
-"""Try scripts on a private copy of the database, so that a failed undo advises only what works."""
+"""Try scripts on a private copy of the database, so that an undo prints and advises only what works."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ def find_advice(
     copy: sqlite3.Connection, whole: Sequence[str], partial: Callable[[], Sequence[str]], command: Callable[..., str]
 ) -> str:
     """Say what to do if the script `whole` fails. `command` adds options to the command that has printed it."""
-    if _succeeds(copy, whole):
+    if succeeds(copy, whole):
         return _OUTDATED
     sure = [line for line in whole if not line.endswith(IN_DOUBT)]
-    if len(sure) < len(whole) and _succeeds(copy, sure):
+    if len(sure) < len(whole) and succeeds(copy, sure):
         return f"If you know that these are the same rows, run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
-    if _succeeds(copy, partial()):
+    if succeeds(copy, partial()):
         return f"To undo as much as possible, run the SQL from `{command('--partial')}`."
     return ""
 
 
-def _succeeds(copy: sqlite3.Connection, lines: Sequence[str]) -> bool:
+def succeeds(copy: sqlite3.Connection, lines: Sequence[str]) -> bool:
     """Run a script. The copy changes only if it succeeds, and it must commit, because that checks the foreign keys."""
     try:
         for statement in statements("\n".join(lines)):

@@ -42,6 +42,7 @@ from .terms import (
     without,
 )
 
+FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
 
@@ -145,7 +146,7 @@ class UndoScript:
             table = self._tables[row.table]
             findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
         if findings:
-            yield "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
+            yield FINDS_MERGED
             yield from record("undo_merged", findings)
 
     def _check_rows(self) -> Iterator[str]:
