@@ -102,3 +102,9 @@ def test_the_header_of_a_spreadsheet_swaps_no_fields_in_an_update(run):
         assert (done.code, run("export staff").stdout) == (2, "a@x|Ann|Lee\n")
     assert run(f"{line} {done.stderr.splitlines()[-1]}", stdin=records).code == 0
     assert run("export staff").stdout == "a@x|Anna|Lee\n"
+
+
+def test_the_hint_does_not_choose_between_two_similar_columns(run):
+    assert run("'CREATE TABLE sales(id PRIMARY KEY, margin, [margin %])'").code == 0
+    for header, names in ("id,Margin ($)", "id,COLUMN"), ("No,margin %,margin", "'id,margin %,margin'"):
+        assert run("import - sales --on-conflict update", stdin=f"{header}\n").stderr.endswith(f" {names}\n")

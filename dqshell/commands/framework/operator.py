@@ -88,7 +88,9 @@ class Operator(Administrator):
             return plan
         if not declined:
             if not quorum_check.is_needed(plan, node):
-                self.tell("with a database in DQSHELL_DATABASE, a test write would replace the moves of the leadership")
+                self.tell(
+                    "to keep the leader and check with a test write, set DQSHELL_DATABASE to an existing database"
+                )
             leader = next(member for member in plan.before if member.leads)
             may_return = not must_not_lead_again(leader.address, self.target.network)
             checked = quorum_check.with_check(plan, node, may_return=may_return)

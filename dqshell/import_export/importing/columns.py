@@ -13,6 +13,7 @@ JSON has no header: its objects name their columns, and the first ones those of 
 from __future__ import annotations
 
 import reprlib
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from copy import copy
 from itertools import islice
@@ -124,13 +125,13 @@ class ColumnChoice:
 
     def _check_for_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
         """Warn if at least half of the fields of the first row are names of columns. One stops an update."""
-        columns = {_bare(name): name for name, _ in known}
-        named = columns.keys() & map(_bare, fields)
-        if not named or (2 * len(named) < len(fields) and not self._plan.updates):
+        meant = _columns_like(fields, known)
+        count = len(set(filter(None, meant)))
+        if not count or (2 * count < len(fields) and not self._plan.updates):
             return
-        unnamed = [name for name in columns.values() if _bare(name) not in named]
-        other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(columns) else "COLUMN"
-        names = ",".join(columns.get(_bare(field), other) for field in fields)
+        unnamed = [name for name, _ in known if (name,) not in meant]
+        other = unnamed[0] if len(unnamed) == 1 and len(fields) == len(known) else "COLUMN"
+        names = ",".join(like[0] if len(like) == 1 else other for like in meant)
         problem = f"line {line} looks like a header, but does not match the columns of {self._table.shown}"
         way_on = f"To read the file by its header, use:\n  {shell_command('--skip', '1', '--columns', names)}"
         if self._plan.updates:  # it would overwrite rows from the wrong fields
@@ -280,6 +281,15 @@ def _are_columns(names: Sequence[str], columns: Columns) -> bool:
     known = {fold(name) for name, _ in columns}
     has_duplicates = len(named) < len(names)
     return not has_duplicates and (named == known or (len(named) > 1 and named < known))
+
+
+def _columns_like(fields: Sequence[str], columns: Columns) -> list[tuple[str, ...]]:
+    """For each field, the column that has this name, or else all that have its letters and digits."""
+    exact = {fold(name): (name,) for name, _ in columns}
+    similar = defaultdict(list)
+    for name, _ in columns:
+        similar[_bare(name)].append(name)
+    return [exact.get(fold(field)) or tuple(similar[_bare(field)]) for field in fields]
 
 
 def _bare(name: str) -> str:
