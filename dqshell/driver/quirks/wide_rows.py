@@ -15,12 +15,13 @@ from contextlib import suppress
 
 from ...errors import ProgrammingError
 from ...sqltext.statement import Statement
+from ...sqltext.tokens import tokens
 from ..node.connection import Connection
 from ..node.exchange import Patience
 
 _MAX_SAFE_COLUMNS = 16
 _PAGE_BYTES = 4096
-_LONG_SYNTAX_ERROR = f"'{'dqshell makes room for wide rows':{_PAGE_BYTES}}'"  # the server quotes all of it
+_LONG_SYNTAX_ERROR = f"SELECT (1 '{'dqshell makes room for wide rows':{_PAGE_BYTES}}')"  # the server quotes the text
 
 
 class WideRows:
@@ -44,5 +45,12 @@ class WideRows:
 
 
 def _may_be_wide(sql: str) -> bool:
-    """This errs towards yes, which costs one request. The star of count(*) stands for no columns."""
-    return "*" in sql.replace("(*", "") or sql.count(",") >= _MAX_SAFE_COLUMNS
+    """This errs towards yes, which costs one request. Most queries need not be split into tokens."""
+    if not _has_star_or_many_commas(sql):
+        return False
+    return _has_star_or_many_commas("".join(word for word in tokens(sql) if not word.startswith("'")))
+
+
+def _has_star_or_many_commas(text: str) -> bool:
+    """The star of count(*) stands for no columns."""
+    return "*" in text.replace("(*", "") or text.count(",") >= _MAX_SAFE_COLUMNS
