@@ -92,7 +92,9 @@ def test_a_signal_comes_when_the_query_was_just_sent(
     writer: Connection, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     query = ROWS.format(count)
-    writer.execute(query).fetchall()  # so that no query of our own precedes the next one
+    # So that no query of our own precedes the second one, however long the first takes.
+    monkeypatch.setattr("dqshell.driver.quirks.declared_types._SCHEMA_CHECK_INTERVAL_SECONDS", 600)
+    writer.execute(query).fetchall()
     sent = interrupt_the_send(writer, monkeypatch, missing=0)
     with pytest.raises(Interrupted):
         writer.execute(query)
