@@ -124,7 +124,10 @@ class ColumnChoice:
         return self._columns_named(known, names, source), []
 
     def _check_for_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
-        """Warn if at least half of the fields of the first row are names of columns. One stops an update."""
+        """Warn if at least half of the fields of the first row are names of columns.
+
+        An import that updates rows is refused if even one field is such a name.
+        """
         meant = _columns_like(fields, known)
         count = len(set(filter(None, meant)))
         if not count or (2 * count < len(fields) and not self._plan.updates):
