@@ -5,7 +5,18 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 # The newest comes first.
-RELEASES = ["a767664", "c5949ce", "242daa3", "ee6b721", "ec9dea1", "45629e6", "e150fa5", "d110a99", "0ea4518"]
+RELEASES = [
+    "52c5e1b",
+    "a767664",
+    "c5949ce",
+    "242daa3",
+    "ee6b721",
+    "ec9dea1",
+    "45629e6",
+    "e150fa5",
+    "d110a99",
+    "0ea4518",
+]
 
 _BRIEF_SOCKET = "it watches for the socket of a refused connection, which a busy machine may never see"
 _SLOW_HANDOVER = "it does not count the transfers that a quorum check adds after a slow handover"
