@@ -13,6 +13,7 @@ from dqshell.driver.routing import link, member_releases
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
+from tests.cli.program import within
 from tests.driver.nodes import Notices, leader_of, transfer
 
 if TYPE_CHECKING:
@@ -156,3 +157,16 @@ def test_a_look_that_finds_the_leader_gone_is_taken_at_the_next_one(cluster: San
         session.run("CREATE TABLE t (a)")
         assert session.node == cluster.addresses[leader % 3]
         assert count(session) == 1
+
+
+@pytest.mark.parametrize("module", ["fts5(a, b, c)", "rtree(a, b, c)"])
+def test_a_dump_that_begins_with_a_virtual_table_creates_its_database(cluster, database, module, tmp_path):
+    servers = "-s", ",".join(cluster.addresses)
+    within(*servers, f"{database}old", f"CREATE VIRTUAL TABLE t USING {module}; INSERT INTO t VALUES (1, 2, 3)")
+    dump = within(*servers, f"{database}old", ".dump").stdout
+    with Session(
+        cluster.addresses, f"{database}new", create=None, databases=Databases(str(tmp_path / "known"))
+    ) as session:
+        for line in dump.splitlines():  # as from a slow pipe, so that no later statement is known
+            session.run(line)
+    assert within(*servers, f"{database}new", "SELECT a FROM t").stdout == "1\n"

@@ -122,7 +122,7 @@ def _check_change(statement: Statement, kind: Releases) -> None:
         return
     # If such a change leaves SQL that SQLite cannot parse, every node crashes, and crashes again each time it starts
     # (dqlite src/fsm.c).
-    if statement.mentions("sqlite_") and _changes_schema_table(statement) and not _restores_virtual_table(statement):
+    if statement.mentions("sqlite_") and changes_schema_table(statement) and not _restores_virtual_table(statement):
         raise _refusal(
             "a change of SQLite's schema tables is refused: a mistake there crashes all nodes, forever",
             "Use CREATE, ALTER and DROP.",
@@ -142,7 +142,7 @@ def _refusal(reason: str, advice: str) -> EndangersServer:
     return EndangersServer(reason, advice=f"{advice} {EndangersServer.advice}")
 
 
-def _changes_schema_table(statement: Statement) -> bool:
+def changes_schema_table(statement: Statement) -> bool:
     target = statement.target
     return target is not None and target.may_be_in_main and target.is_named(*_SCHEMA_TABLES, "sqlite_dbpage")
 

@@ -25,6 +25,7 @@ from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
 from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ..node.connection import Connection, Unsent
+from ..quirks.refusals import changes_schema_table
 from ..routing.cluster_cache import Databases
 from ..routing.databases import look_up
 from ..routing.member_releases import risk_of_another_database
@@ -137,7 +138,7 @@ class Creation:
 
     def _create(self, connection: Connection, statement: Statement) -> None:
         """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
-        reason = _obstacle(statement, (item.text for item in self.behind))
+        reason = _obstacle(self._link.settings.values(), statement, (item.text for item in self.behind))
         if reason is not None:
             advice = f"{self._names()} A new database begins with a CREATE statement."
             if reason and creates(statement):
@@ -201,13 +202,15 @@ def is_new(connection: Connection) -> bool:
 
 def creates(statement: Statement) -> bool:
     """Whether a statement that succeeds creates something in the database."""
+    if statement.verb == "INSERT" and statement.mentions("sqlite_"):  # that is how a dump creates a virtual table
+        return changes_schema_table(statement)
     return statement.verb == "CREATE" and not statement.is_local
 
 
-def _obstacle(statement: Statement, behind: Iterable[str]) -> str | None:
+def _obstacle(settings: Iterable[Statement], statement: Statement, behind: Iterable[str]) -> str | None:
     """Why these statements would create nothing in an empty database, to be added to a message; None if they would.
 
-    Dot-commands among those `behind` are skipped.
+    `settings` are the PRAGMAs before them. Dot-commands among those `behind` are skipped.
     """
     import sqlite3
 
@@ -215,7 +218,8 @@ def _obstacle(statement: Statement, behind: Iterable[str]) -> str | None:
         trial.set_progress_handler(lambda: 1, _MAX_TRIAL_STEPS)
         rest = (text for text in behind if not text.startswith((".", "\\")))
         try:
-            _try(statement, trial)
+            for one in *settings, statement:
+                _try(one, trial)
             while not creates(statement):
                 statement = Statement(next(rest))
                 _try(statement, trial)
@@ -233,6 +237,8 @@ def _try(statement: Statement, trial: sqlite3.Connection) -> None:
     error."""
     import sqlite3
 
+    if statement.pragma is not None and statement.pragma[0] == "writable_schema":
+        trial.execute(statement.sql)
     if statement.control or statement.pragma or not statement.verb:
         return
     sql = statement.sql.encode("utf-8", "replace").decode()
