@@ -25,6 +25,7 @@ from ..driver.sessions.retry_rule import Attempts
 from ..errors import NodeUnreachable, NotApplied, ReadCutOff, TimedOut, TransactionLost
 from ..output.console import Console
 from ..render.renderer import Write
+from ..sqltext.chains import joined
 from ..sqltext.subquery import Subquery
 from ..system.atomic_file import MachineError, close, scratch_directory, scratch_space
 from ..system.deadline import Deadline
@@ -128,12 +129,12 @@ def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
 
 def _size_of(session: Session, query: Subquery, most: float) -> float:
     """The bytes of a result, or some number above `most`. Growing samples keep the node from reading a large table."""
-    lengths = query.select(", ".join(f"length(CAST({name} AS BLOB)) AS {name}" for name in query.columns))
-    totals = ", ".join(f"total({name})" for name in query.columns)
+    length = joined(" + ", [f"ifnull(length(CAST({name} AS BLOB)), 0)" for name in query.columns])
+    lengths = query.select(f"{length} AS bytes")
     sample = _FIRST_SAMPLE_ROWS
     while True:
-        [(rows, *sizes)] = _numbers(session, f"SELECT count(*), {totals} FROM ({lengths} LIMIT {sample})")
-        size = sum(sizes) + rows * query.width * _MIN_VALUE_BYTES
+        [(rows, size)] = _numbers(session, f"SELECT count(*), total(bytes) FROM ({lengths} LIMIT {sample})")
+        size += rows * query.width * _MIN_VALUE_BYTES
         if rows < sample or size > most:
             return size
         sample *= 4

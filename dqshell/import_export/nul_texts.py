@@ -7,13 +7,13 @@ from typing import Any
 
 from ..driver import Result, Session, Value
 from ..driver.quirks.releases import RUNS_ALONE, needs_cleanup
-from ..sqltext.quoting import quoted
+from ..sqltext.chains import joined
 from ..sqltext.subquery import Subquery
 from .consistent_read import Reader
 
 # Numbers sort before all texts, and blobs after them. These comparisons are quicker than typeof().
 _HAS_NUL = "({0} >= '' AND {0} < x'' AND instr({0}, char(0)) > 0)"
-_AS_BLOB = f"CASE WHEN {_HAS_NUL} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
+_TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
 
@@ -25,7 +25,7 @@ class WholeTexts:
         self.names = names  # of the query's columns; without them, no NUL is looked for
         self._query = Subquery(sql, len(names))
         self._places = self._query.columns
-        self._encoding = "utf-8"  # of the database, and so of a text that arrives as a blob
+        self._encoding = "utf-8"  # of the database, and so of a text that arrives as hex digits
         self.cut = self._columns_with_nul()  # the positions of the columns in which servers would cut a text off
         if self.cut:
             # A new connection knows the encoding only once it has read the schema.
@@ -45,7 +45,7 @@ class WholeTexts:
         """A query with a flag for each column. If the column has a NUL, its flag is set in at least one row."""
         tests = [_HAS_NUL.format(place) for place in self._places]
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
-        any_nul = " OR ".join(tests)
+        any_nul = joined(" OR ", tests)
         reader = self._reader
         if isinstance(reader, Session) and reader.kind.may(RUNS_ALONE) and not needs_cleanup(reader.kind):
             # These older servers serve nobody else until a query has filled a message. A sample of the other rows
@@ -57,28 +57,22 @@ class WholeTexts:
         """Run the query, whose rows are for `pages`."""
         if not self.cut:
             return self._reader.run(self._query.sql)
-        selected = []
-        for place, (column, name) in enumerate(zip(self._places, self.names, strict=True)):
-            value = _AS_BLOB.format(column) if place in self.cut else column
-            selected.append(f"{value} AS {quoted(name)}")
-        # Further columns tell these texts from real blobs.
-        selected += [_HAS_NUL.format(self._places[place]) for place in self.cut]
-        return self._reader.run(self._query.select(", ".join(selected)))
+        values = self._places.copy()
+        for place in self.cut:
+            values[place] = _TEXT_AS_HEX.format(values[place])
+        return self._reader.run(self._query.select(", ".join(f"{value} AS _" for value in values)))
 
     def pages(self, result: Result, form: Callable[[], Any]) -> Iterator[list[tuple[Value, ...]] | str]:
         """Return the pages of the result: lists of rows, or text as from `Result.pages_made_by`."""
         if not self.cut:
             return result.pages_made_by(form)
-        width = len(self.names)
-        return ([self._with_whole_texts(row, width) for row in page] for page in result.pages)
+        return (list(map(self._with_whole_texts, page)) for page in result.pages)
 
-    def _with_whole_texts(self, row: tuple[Value, ...], width: int) -> tuple[Value, ...]:
-        """Turn the blobs that stand for texts back into texts, and drop the columns that mark them."""
-        cells = list(row[:width])
-        for place, is_cut in zip(self.cut, row[width:], strict=True):
-            cell = cells[place]
-            if is_cut and isinstance(cell, bytes):
-                cells[place] = cell.decode(
-                    self._encoding, "surrogateescape" if self._encoding == "utf-8" else "replace"
-                )
+    def _with_whole_texts(self, row: tuple[Value, ...]) -> tuple[Value, ...]:
+        """Turn the hex digits back into texts."""
+        errors = "surrogateescape" if self._encoding == "utf-8" else "replace"
+        cells = list(row)
+        for place in self.cut:
+            if isinstance(cell := cells[place], str):
+                cells[place] = bytes.fromhex(cell).decode(self._encoding, errors)
         return tuple(cells)

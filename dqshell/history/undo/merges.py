@@ -20,6 +20,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from ...render.literals import identifier
+from ...sqltext.chains import joined
 from ..changes import Change, Fields, changed_columns
 from ..lines import shown_value
 from .current_schema import CurrentTable, Present
@@ -35,7 +36,6 @@ from .terms import (
     has_values,
     is_as_left,
     is_row,
-    joined,
     key_of,
     label,
     only,

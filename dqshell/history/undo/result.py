@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 
 from ...render.literals import expression, identifier
+from ...sqltext.chains import joined
 from ...sqltext.quoting import text_literal
 from .current_schema import CurrentTable
 from .findings import THE_SCHEMA, make_finding, record, with_reason
@@ -19,7 +20,6 @@ from .terms import (
     has_values,
     is_back,
     is_row,
-    joined,
     label,
     label_in_trigger,
     only,

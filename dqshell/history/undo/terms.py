@@ -6,23 +6,13 @@ from collections.abc import Container, Iterable, Sequence
 
 from ...driver import Value
 from ...render.literals import expression, identifier
+from ...sqltext.chains import joined
 from ...sqltext.quoting import text_literal
 from ..changes import Fields
 from .current_schema import CurrentTable
 from .rows import UndoneRow
 
 _TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}
-_MAX_CHAINED_OPERATORS = 100  # SQLite refuses an expression that is more than 1,000 deep
-
-
-def joined(operator: str, terms: Sequence[str]) -> str:
-    """Join terms with an operator. Many are grouped in parentheses, which keeps the expression shallow."""
-    if len(terms) > _MAX_CHAINED_OPERATORS:
-        groups = [
-            terms[start : start + _MAX_CHAINED_OPERATORS] for start in range(0, len(terms), _MAX_CHAINED_OPERATORS)
-        ]
-        terms = [f"({operator.join(group)})" for group in groups]
-    return operator.join(terms)
 
 
 def exists(table: str, condition: str) -> str:
