@@ -16,6 +16,7 @@ from contextlib import closing, contextmanager
 from typing import Any, BinaryIO
 
 from ..driver import Connection
+from ..driver.quirks.split_rows import select_split
 from ..driver.quirks.write_lock import when_unlocked
 from ..errors import Error, ProgrammingError
 from ..sqltext.quoting import quoted
@@ -39,14 +40,16 @@ _PAGES_PER_RESULT = 8 * _PAGES_PER_ROW  # stored pages in a result; an interrupt
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
 _STORED_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
 _ALL_PAGES = Subquery("SELECT data FROM sqlite_dbpage", 1)
-_SIZE = Subquery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
+_SIZE = Subquery("SELECT page_count, page_size FROM pragma_page_count, pragma_page_size", 2)
+_SIZE_AND_VERSION = """SELECT page_count, page_size, data_version
+    FROM pragma_page_count, pragma_page_size, pragma_data_version"""
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
-_ALL_SETTINGS = Subquery("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
+_ALL_SETTINGS = select_split(_SETTINGS, ", ".join(f"pragma_{name}" for name in _SETTINGS))
 
 # Texts travel as hex digits, because the protocol ends them at a NUL. An expression has no declared type, so the server
 # does not convert its value, or crash on it.
-_SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
+_SELECTED = "CASE typeof(t.{0}) WHEN 'text' THEN hex(t.{0}) ELSE t.{0} END"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
 Copied = Callable[[int, int], object]
@@ -93,9 +96,9 @@ def copy_pages(leader: Connection, file: BinaryIO, copied: Copied, *, with_lock:
 
 def copy_pages_if_idle(leader: Connection, file: BinaryIO, copied: Copied) -> bool:
     """The same with neither a transaction nor the lock. Returns False, and an empty file, if somebody commits."""
-    [(pages, page_size, version)] = _fetch_all(leader, f"{_SIZE.sql}, pragma_data_version")
+    [(pages, page_size, version)] = _fetch_all(leader, _SIZE_AND_VERSION)
     for pieces in _read_pieces(leader, pages, page_size):
-        if _fetch_all(leader, "SELECT * FROM pragma_data_version") != [(version,)]:
+        if _fetch_all(leader, "SELECT data_version FROM pragma_data_version") != [(version,)]:
             file.seek(0)
             file.truncate()
             return False
@@ -128,7 +131,7 @@ def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[lis
 def _copy_stored_pages(leader: Connection, file: BinaryIO, copied: Copied) -> None:
     """These results may be large, because a query of a temporary table is no reader of the database."""
     size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
-    [(pages, page_size)] = _fetch_all(leader, f"SELECT * FROM {size_table}")
+    [(pages, page_size)] = _fetch_all(leader, f"SELECT c0, c1 FROM {size_table}")
     wide = min(_PAGES_PER_ROW, pages)
     sql = _PAGES.format(wide, ",".join(_STORED_PAGE.format(table=page_table, number=number) for number in range(wide)))
     for first in range(1, pages + 1, _PAGES_PER_RESULT):
@@ -178,7 +181,8 @@ class _RowCopy:
             return
         settings = _fetch_all(leader, _ALL_SETTINGS.sql)
         objects, columns, queries = self._plan()
-        stored = [f"SELECT * FROM {table}" for table in store(leader, queries)]
+        tables = zip(queries, store(leader, queries), strict=True)
+        stored = [f"SELECT {', '.join(query.columns)} FROM {table}" for query, table in tables]
         if _fetch_all(leader, stored[0]) != settings:
             raise Error("the schema was changed just as the copy began, so none was made", advice="Run it again.")
         self._build(objects, columns, stored)
@@ -191,9 +195,7 @@ class _RowCopy:
         tables = sorted(schema.stored_tables(), key=lambda table: table.name == "sqlite_sequence")
         columns = {table.name: _copied_columns(table) for table in tables}
         queries = [
-            Subquery(
-                f"SELECT {', '.join(map(_SELECTED.format, table_columns))} FROM main.{quoted(name)}", len(table_columns)
-            )
+            select_split(list(map(_SELECTED.format, table_columns)), f"main.{quoted(name)} AS t")
             for name, table_columns in columns.items()
         ]
         return objects, columns, [_ALL_SETTINGS, *queries]
@@ -215,7 +217,7 @@ class _RowCopy:
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
                 copy.execute(creating[name])
             copy.execute(f"DELETE FROM {quoted(name)}")
-            self._fill(name, columns[name], _stream_rows(self._leader, select))
+            self._fill(name, columns[name], _stream_rows(self._leader, select, len(columns[name])))
         # An index without SQL belongs to a constraint, and was made with its table.
         for index in objects:
             if index.kind == "index" and index.sql:
@@ -243,7 +245,9 @@ def _copied_columns(table: Table) -> list[str]:
     return columns
 
 
-def _stream_rows(source: Connection, sql: str) -> Iterator[Any]:
-    for rows in _query(source, sql):
+def _stream_rows(source: Connection, sql: str, width: int) -> Iterator[Any]:
+    result = _query(source, sql)
+    result.join(width)
+    for rows in result:
         raise_if_interrupted()
         yield from rows

@@ -132,7 +132,8 @@ class RowDecoder:
                     raise LocalProtocolError(
                         "the server would send responses without rows forever: the names of the columns fill a whole "
                         "page",
-                        advice="Give the columns shorter names (AS), or select fewer of them.",
+                        advice="List the columns in place of *, or give them shorter names (AS). The command `export` "
+                        "reads any whole table.",
                     )
                 return [], True
             made: Page | str | None = None
@@ -229,6 +230,29 @@ class Rows:
     def made_by(self, form: Callable[[], Form | None]) -> None:
         """Let the compiled module turn further pages into text, if it is available and `form` returns a Form."""
         self._decoder.form = form
+
+    def join(self, width: int) -> None:
+        """Put rows of `width` columns together that the query has split. Call it before any row is read."""
+        if width <= len(self.columns):
+            return
+        values: list[Value] = []  # of a row whose other parts are still to come
+        read_page = self._more
+
+        def joined(page: Page | str) -> Page:
+            rows = []
+            for part in page:
+                values.extend(part)
+                if len(values) >= width:
+                    rows.append(tuple(values[:width]))
+                    values.clear()
+            return rows
+
+        def more() -> tuple[Page, bool]:
+            page, complete = read_page()
+            return joined(page), complete
+
+        self._first, self._more = joined(self._first), more
+        self._decoder = RowDecoder()  # so that `made_by` cannot turn the parts into text
 
     def close(self) -> None:
         if not self.complete:

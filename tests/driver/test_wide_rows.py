@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import shutil
+import sqlite3
+import subprocess
 from contextlib import closing
 
 import pytest
 
+from dqshell.backups.by_sql import copy_rows
 from dqshell.driver import Connection, Session, connect
+from dqshell.driver.node import wide_rows
+from dqshell.driver.quirks.declared_types import FIRST_LOOK
 from dqshell.errors import ConnectionLost
+from dqshell.wire.messages import Open, QuerySql
 from tests.cli.program import within
+from tests.conftest import LATENCY_MS, running_sandbox
 
 COLUMNS = [f"c{number}" for number in range(40)]
 TEXT = "x" * 3415  # with it, the second row starts 8 bytes before the end of the page
@@ -25,7 +33,8 @@ def node(fresh_cluster):
 
 
 @pytest.mark.servers(before="1.18.8")
-def test_the_query_of_a_bare_connection_crashes_the_node(node):
+def test_a_query_without_room_crashes_the_node(node, monkeypatch):
+    monkeypatch.setattr(Connection, "make_room", lambda *_: None)
     with Connection.connect(node) as connection:
         connection.open("wide")
         with pytest.raises(ConnectionLost):
@@ -62,3 +71,94 @@ def test_each_new_connection_gets_room_and_a_transaction_goes_on(node):
 def test_returning_has_room_too(node):
     with Session([node], "wide") as session:
         assert session.run("DELETE FROM t RETURNING *").fetchall() == ROWS
+
+
+def test_each_way_to_send_a_query_makes_room(node):
+    sql = "SELECT * FROM t"
+    for way in "plain", "prepared", "behind", "foreseen", "foreseen with Open":
+        with Connection.connect(node) as connection:
+            if way == "foreseen with Open":
+                connection.foresee((Open("wide"), 0), (QuerySql(0, sql), 0))
+            connection.open("wide")
+            if way == "behind":
+                connection.query("SELECT 1", behind=[sql])
+            if way == "foreseen":
+                connection.foresee((QuerySql(0, sql), 0))
+            rows = connection.query_prepared(connection.prepare(sql)) if way == "prepared" else connection.query(sql)
+            assert rows.fetchall() == ROWS, way
+            before = connection.requests
+            connection.query(sql).fetchall()
+            assert connection.requests == before + 1
+
+
+def test_a_copy_by_rows_has_room_wherever_its_second_row_starts(node, tmp_path):
+    for length in range(1680, 1720, 4):  # a text travels as hex digits
+        with Connection.connect(node) as connection:
+            connection.open("wide")
+            connection.exec("UPDATE t SET c0 = ? WHERE rowid = 1", [TEXT[:length]])
+            copy_rows(connection, str(tmp_path / f"{length}.db"), str, with_lock=False)
+        with closing(sqlite3.connect(tmp_path / f"{length}.db")) as copy:
+            assert copy.execute("SELECT c0 FROM t").fetchall() == [(TEXT[:length],), ("second",)]
+
+
+def test_only_a_result_that_may_be_wide_costs_a_request():
+    many = ", ".join("1" * 17)
+    for sql in (
+        *FIRST_LOOK,
+        f"SELECT count(*), a * b, max({many}), '{many}' FROM (SELECT * FROM t) WHERE a IN ({many})",
+        f"INSERT INTO t SELECT {many} RETURNING id",
+        "VALUES " + ", ".join(["(1, 2)"] * 20),
+    ):
+        assert not wide_rows.room_for(sql), sql
+    for sql in (
+        f"VALUES ({many})",
+        f"WITH u AS (SELECT 1 FROM t) SELECT a IS DISTINCT FROM b, {many} FROM u",
+        "select distinct /* all */ * from t",
+        "SELECT 'returning', t.* FROM t",
+        "INSERT INTO t SELECT 1 FROM u RETURNING *",
+    ):
+        assert wide_rows.room_for(sql), sql
+
+
+OTHER_PAGE_SIZE = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <string.h>
+#include <unistd.h>
+
+long sysconf(int name) {
+    Dl_info caller;
+    if (name == _SC_PAGESIZE && dladdr(__builtin_return_address(0), &caller) && strstr(caller.dli_fname, "libdqlite"))
+        return SIZE;
+    return ((long (*)(int))dlsym(RTLD_NEXT, "sysconf"))(name);
+}
+"""
+
+
+@pytest.mark.skipif(not shutil.which("cc"), reason="needs a C compiler")
+@pytest.mark.servers(before="1.18.8")
+@pytest.mark.parametrize("size", [16384, 65536])
+def test_a_server_with_larger_pages_has_room(size, launcher, tmp_path, monkeypatch):
+    library = tmp_path / "pages.so"
+    build = ["cc", "-shared", "-fPIC", f"-DSIZE={size}", "-o", str(library), "-xc", "-"]
+    subprocess.run(build, input=OTHER_PAGE_SIZE, text=True, check=True)
+    text = TEXT + "x" * (size - 4096)
+    with running_sandbox(1, LATENCY_MS, ["env", f"LD_PRELOAD={library}", *launcher]) as sandbox:
+        [node] = sandbox.addresses
+        with Session([node], "wide") as session:
+            session.run(f"CREATE TABLE t({', '.join(COLUMNS)})")
+            session.run("CREATE VIEW v AS SELECT * FROM t")
+            session.run("INSERT INTO t(c0) VALUES (?), ('second')", [text])
+        for sql in "SELECT * FROM t", "SELECT 1; SELECT * FROM v", f"SELECT {', '.join(COLUMNS)} FROM t", ".dump":
+            done = within("-s", node, "wide", sql)
+            assert (done.code, text in done.stdout, "second" in done.stdout) == (0, True, True), done.stderr
+
+        def read_without_schema(local_page_bytes):
+            monkeypatch.setattr(wide_rows, "_LOCAL_PAGE_BYTES", local_page_bytes)
+            with Connection.connect(node) as connection:
+                connection.open("wide")
+                return connection.query("SELECT * FROM t").fetchall()
+
+        assert len(read_without_schema(size)) == 2
+        with pytest.raises(ConnectionLost):  # the limit that the manual states
+            read_without_schema(4096)

@@ -173,8 +173,7 @@ def test_columns_with_long_names_come_back_too(shell: Shell) -> None:
     names = [f"a_rather_long_name_of_a_column_{number}" for number in range(150)]
     shell.run(f"CREATE TABLE t ({','.join(names)}); INSERT INTO t ({names[0]}) VALUES (5);")
     assert "INSERT INTO t VALUES(5,NULL," in shell.run(".dump\n")
-    shell.run("SELECT * FROM t;")
-    assert "shorter names (AS)" in shell.errors
+    assert shell.run("SELECT * FROM t;") == "5" + "|" * 149 + "\n"
 
 
 def test_a_dump_that_fails_ends_with_a_rollback(shell: Shell) -> None:

@@ -15,6 +15,7 @@ from ...sqltext.quoting import fold, folded_name, quoted
 from ...sqltext.schema import Query, SchemaObject, SchemaReader
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
+from ..quirks.result_columns import MAX_COLUMNS
 from .program import Unbounded
 
 MAX_ROWS = 3_000_000
@@ -146,7 +147,9 @@ class Tables:
         is_fixed = not self.is_changed(table) and not any(column.is_generated for column in columns)
         if not is_fixed or self._counted(table) == inf or self.database_bytes > _MAX_MEASURED_BYTES:
             return inf
-        widths = ", ".join(f"ifnull(max(length(CAST({quoted(column.name)} AS BLOB))), 0)" for column in columns)
+        if len(columns) > MAX_COLUMNS:
+            return inf
+        widths = ", ".join(f"ifnull(max(length(CAST({quoted(column.name)} AS BLOB))), 0) AS _" for column in columns)
         return float(max(self.ask(f"SELECT {widths} FROM main.{quoted(table)}")[0]))
 
     def virtual_rows(self, argument_bytes: float) -> float:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
 
@@ -20,6 +20,7 @@ from ...errors import (
     NotLeader,
     NotSent,
     OutcomeUnknown,
+    ProgrammingError,
     RemoteProtocolError,
     TimedOut,
     from_failure,
@@ -35,6 +36,7 @@ from ..transport.dial import Dial, dial
 from ..transport.stream import Stream
 from .exchange import Exchange, Patience, current_trace
 from .silence import Awaited, Inquiry
+from .wide_rows import long_syntax_error, room_for
 
 if TYPE_CHECKING:
     from ...wire.files import FileEnd, FileStart
@@ -106,7 +108,8 @@ class Connection(Exchange, ABC):
         self.release: object = None  # what `identify` has found out; see quirks/releases.py
         self.dial: Dial = dial
         self.find_loss: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
-        self._prepared: set[int] = set()  # the ids of statements that are not finalized
+        self._prepared: dict[int, str] = {}  # the SQL of statements that are not finalized, by their ids
+        self._room = 0  # the size of the largest answer that `make_room` has asked for
         self._kept: dict[str, messages.Stmt] = {}  # the prepared statements of `exec_again`, by their SQL
         self._decoder = RowDecoder()
         self._database: str | None = None
@@ -282,9 +285,31 @@ class Connection(Exchange, ABC):
             request = messages.encode_sql(messages.QuerySql, sql, params)
             for following in behind:
                 request += messages.encode_sql(messages.QuerySql, following)
+            self.make_room([sql, *behind], reply_timeout)
             self._send(request, reply_timeout, has_queries=True)
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
+
+    def make_room(self, queries: Iterable[str], reply_timeout: Patience | None = None, at_least: int = 0) -> None:
+        """Enlarge the node's buffer if these queries need that (see wide_rows.py). Raises as `query` does.
+
+        Every method that sends a query calls it. The request is not sent along with the queries, because a node that
+        refuses it during a checkpoint might still run those.
+        """
+        room = max(self._room, at_least)
+        for sql in queries:
+            room = room_for(sql, room)
+        if room > self._room and self._database is not None:
+            with suppress(ProgrammingError):
+                self.query(long_syntax_error(room), reply_timeout=reply_timeout)
+            self._room = room
+
+    def _queries_among(self, requests: Iterable[messages.Request]) -> Iterator[str]:
+        for request in requests:
+            if isinstance(request, messages.QuerySql):
+                yield request.sql
+            elif isinstance(request, messages.Query):
+                yield self._prepared.get(request.stmt, "")
 
     def arrived(self, queries: Iterable[str]) -> Iterator[tuple[list[str], Page]]:
         """The columns and rows of these queries, which were sent in advance, as far as they are here already.
@@ -322,7 +347,7 @@ class Connection(Exchange, ABC):
         reply_timeout = reply_timeout or self.reply_timeout
         request = messages.Prepare(0, sql)
         prepared = self._expect(messages.Stmt, request, kind="prepare", statement=sql, reply_timeout=reply_timeout)
-        self._prepared.add(prepared.id)
+        self._prepared[prepared.id] = sql
         return prepared
 
     def exec_prepared(
@@ -352,13 +377,14 @@ class Connection(Exchange, ABC):
         """Run a prepared statement that returns rows."""
         self._check_prepared(prepared)
         request = messages.encode_prepared(messages.Query, prepared.db, prepared.id, params)
+        self.make_room([self._prepared[prepared.id]])
         self._send(request, self.reply_timeout, has_queries=True)
         return self._rows(sql, self.reply_timeout)
 
     def finalize(self, prepared: messages.Stmt) -> None:
         """Forget a prepared statement."""
         self._check_prepared(prepared)
-        self._prepared.remove(prepared.id)
+        del self._prepared[prepared.id]
         self._expect(messages.Empty, messages.Finalize(prepared.db, prepared.id))
 
     def _check_prepared(self, prepared: messages.Stmt) -> None:
@@ -406,6 +432,7 @@ class Connection(Exchange, ABC):
     def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
         """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
         probing. Of files, it returns none."""
+        self.make_room(self._queries_among([request]))
         self._send(messages.encode(request, schema), None, only_asks=self._only_asks(request))
         frame = self._only_frame(None)
         if isinstance(frame, FilesStart):
@@ -425,9 +452,12 @@ class Connection(Exchange, ABC):
         encoded = [messages.encode(request, schema) for request, schema in requests]
         if [*self._ahead][: len(encoded)] == encoded:
             return  # they were foreseen before
-        has_queries = any(isinstance(request, messages.QuerySql) for request, _ in requests)
+        queries = list(self._queries_among(request for request, _ in requests))
+        if self._database is None and any(map(room_for, queries)):
+            return  # room can be made only after the database is opened
+        self.make_room(queries)
         only_asks = all(self._only_asks(request) for request, _ in requests)
-        self._send(b"".join(encoded), None, has_queries, only_asks)
+        self._send(b"".join(encoded), None, bool(queries), only_asks)
         self._awaiting = False
         self._ahead.extend(encoded)
 

@@ -25,7 +25,7 @@ from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from ...errors import DatabaseError, ProgrammingError
+from ...errors import DatabaseError, LocalProtocolError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
@@ -36,7 +36,8 @@ from ...wire.values import Params
 from ..node.connection import Connection
 from ..node.crashes import suspecting
 from ..node.exchange import Patience
-from .result_columns import long_names
+from ..node.wide_rows import LARGEST_PAGE_BYTES
+from .result_columns import MAX_COLUMNS, fill_a_page, long_names, may_list_long_names
 from .typed_columns import QUERIES_FOR_MAIN, TypedColumns
 
 if TYPE_CHECKING:
@@ -87,7 +88,7 @@ class DeclaredTypes:
         self._whole: TypedColumns | None = None
         self._parts: dict[str, TypedColumns] = {}  # by the table that is written to, while the whole is not read
         self._result_names: dict[str, list[str] | None] = {}  # by query; None if it is sent as it is
-        self._returning: dict[str, str] = {}  # the SQL that replaces a statement with RETURNING
+        self._returning: dict[str, tuple[str, list[str]]] = {}  # see _rewrite_returning
 
     def connected(self, connection: Connection, is_open: bool) -> None:
         """Read the schema on a new connection, if a database is open there. If that fails, the next statement tries
@@ -126,8 +127,8 @@ class DeclaredTypes:
         if isinstance(statement, SchemaQuery):
             return behind
         if statement.verb in ("SELECT", "VALUES"):
-            return self._prepare_query(connection, statement.sql, behind)
-        if statement.changes_rows:
+            behind = self._prepare_query(connection, statement.sql, behind)
+        elif statement.changes_rows:
             self._prepare_write(connection, statement, is_open)
         elif statement.control in (BEGIN, SAVEPOINT) and not is_open:
             self._prepare_transaction(connection, statement)
@@ -135,7 +136,14 @@ class DeclaredTypes:
             self.rolled_back()
         elif not (statement.reads or statement.control):
             self._prepare_change(connection, statement, is_open)
+        if statement.reads or statement.returning:
+            self._make_room(connection, [statement.sql, *behind])
         return behind
+
+    def _make_room(self, connection: Connection, queries: Sequence[str]) -> None:
+        """The connection would do it, too. But it knows no tables, and a failure now leaves the statement unsent."""
+        is_wide = self._whole is not None and any(map(self._whole.wide.may_give_wide_rows, queries))
+        connection.make_room(queries, self._reply_timeout(), LARGEST_PAGE_BYTES if is_wide else 0)
 
     # Queries.
 
@@ -144,18 +152,21 @@ class DeclaredTypes:
         typed = self._whole_schema(connection)
         # Queries that are sent along cannot be rewritten, so they end before the first one that needs it.
         if behind:
-            behind = list(takewhile(lambda query: long_names(query) is None, behind))
-        if typed.are_none:
+            behind = list(takewhile(lambda sql: not (long_names(sql) or typed.wide.may_give_long_names(sql)), behind))
+        if typed.are_none and not typed.wide.may_give_long_names(sql):
             return behind
         if sql not in self._result_names and long_names(sql) is None:
             if len(self._result_names) == _MAX_CACHE_ENTRIES:
                 self._result_names.clear()
-            names = None
-            if typed.may_be_returned_by(sql):
-                with suspecting("a request that prepares the statement"):
+            with suspecting("a request that prepares the statement"):
+                names = self._long_names_of_star(connection, sql)
+                if names is None and typed.may_be_returned_by(sql):
                     names = self._ask_for_names(connection, sql)
             self._result_names[sql] = names
         return list(takewhile(lambda query: not typed.may_be_returned_by(query), behind))
+
+    def _long_names_of_star(self, connection: Connection, sql: str) -> list[str] | None:
+        return self._whole_schema(connection).wide.long_names(sql, partial(self._ask, connection))
 
     def _ask_for_names(self, connection: Connection, sql: str) -> list[str]:
         from .expressions import names_of
@@ -178,7 +189,10 @@ class DeclaredTypes:
             names = long_names(sql)
         if names is not None:
             return self._query_expressions(connection, sql, names, params, behind, limit)
-        rows = connection.query(self._returning.get(sql, sql), params, behind, limit)
+        sent, names = self._returning.get(sql, (sql, None))
+        rows = connection.query(sent, params, behind, limit)
+        if names:
+            rows.columns = names.copy()
         if not (rows.is_converted and statement.reads):
             return rows
         # Another client has added a typed column. The rows are discarded, but the server must be rid of them.
@@ -202,10 +216,13 @@ class DeclaredTypes:
             if not self._result_names.get(sql):  # the names come from its text, so they cannot be out of date
                 raise
             # Another client may have changed the number of columns that `*` stands for.
-            new_names = self._result_names[sql] = self._ask_for_names(connection, sql)
+            self._forget()
+            new_names = self._long_names_of_star(connection, sql) or self._ask_for_names(connection, sql)
+            self._result_names[sql] = new_names
             if len(new_names) == len(names):
                 raise
             return self._query_expressions(connection, sql, new_names, params, (), limit)
+        rows.join(len(names))
         rows.columns = names.copy()
         return rows
 
@@ -226,10 +243,10 @@ class DeclaredTypes:
         if not is_open or self._version is None:
             # A query can be run again if the schema has surprised us, and a write with RETURNING cannot.
             self._check_if_due(connection, statement.sql[:_MAX_SEARCHED_CHARACTERS], is_risky=statement.returning)
-        if self._whole is not None and self._whole.are_none:
-            return
         if statement.returning:
             self._rewrite_returning(connection, statement)
+        if self._whole is not None and self._whole.are_none:
+            return
         if not self.unguarded:
             self._guard(connection, self._table_of(statement), is_open)
 
@@ -262,18 +279,21 @@ class DeclaredTypes:
         self._triggers.before_write(connection, written, is_open, self._reply_timeout())
 
     def _rewrite_returning(self, connection: Connection, statement: Statement) -> None:
+        """Note the SQL that replaces the statement, and the names of its result if that SQL has others."""
         sql = statement.sql
         typed = self._whole_schema(connection)
-        if typed.are_none or sql in self._returning:
+        # A long INSERT usually returns only its keys.
+        may_be_long = typed.wide.may_give_long_names(sql) or may_list_long_names(sql[sql.upper().find("RETURNING") :])
+        if (typed.are_none and not may_be_long) or sql in self._returning:
             return
         from ...sqltext.schema import SchemaReader
-        from .expressions import returning_expressions
+        from .expressions import returning_expressions, returning_short_names
 
         target = statement.target
         if target is None:
             return
         columns = {}
-        if typed.may_be_in(fold(target.name)):
+        if may_be_long or typed.may_be_in(fold(target.name)):
             table = SchemaReader(partial(self._ask, connection), target.schema).table(target.name)
             if table is not None:
                 columns = {column.name: column.type for column in table.columns}
@@ -282,7 +302,14 @@ class DeclaredTypes:
         if len(self._returning) == _MAX_CACHE_ENTRIES:
             self._returning.clear()
         _log.debug("rewriting RETURNING to return expressions: it may have DATETIME or BOOLEAN columns")
-        self._returning[sql] = returning_expressions(sql, columns)
+        rewritten = returning_expressions(sql, columns)
+        short, names = returning_short_names(rewritten, list(columns)) if may_be_long else (rewritten, [])
+        if len(names) > MAX_COLUMNS:
+            raise LocalProtocolError(
+                f"RETURNING has {len(names)} columns, but dqlite can send only {MAX_COLUMNS}",
+                advice="Return only the key, and then read the rows with SELECT.",
+            )
+        self._returning[sql] = (short, names) if fill_a_page(names) else (rewritten, [])
 
     # Changes of the schema.
 

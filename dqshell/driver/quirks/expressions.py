@@ -27,7 +27,8 @@ from itertools import pairwise
 
 from ...sqltext.quoting import fold, folded_name, quoted
 from ...sqltext.tokens import Token, has_open_comment, read_tokens
-from .result_columns import ResultColumn, is_column_name, result_columns
+from .result_columns import MAX_COLUMNS, ResultColumn, is_column_name, result_columns
+from .split_rows import select_split
 from .typed_values import needs_fitting
 
 _SUBQUERY = "dqshell_rows"
@@ -65,9 +66,9 @@ class _Query:
 
 
 def as_expressions(sql: str, count: int) -> str:
-    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions."""
+    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions. See also `Rows.join`."""
     query = _Query(sql).as_sqlite_runs_it()
-    if query.has("ORDER") and not query.has(*_COMPOUND_OPERATORS):
+    if count > MAX_COLUMNS or (query.has("ORDER") and not query.has(*_COMPOUND_OPERATORS)):
         return _in_subquery(query.sql, count, has_limit=query.has("LIMIT"))
     begin = query.offset_of("SELECT", "VALUES") or 0  # after a WITH clause
     # ORDER BY looks for its terms in the first part, and must not find them there. So that has no plain NULL.
@@ -75,7 +76,7 @@ def as_expressions(sql: str, count: int) -> str:
 
 
 def _in_subquery(sql: str, count: int, has_limit: bool) -> str:
-    """Rewrite a query with ORDER BY.
+    """Rewrite a query with ORDER BY, or one whose rows must be split.
 
     SQLite would merge the inner and the outer query, and then evaluate `SELECT random() AS r ... ORDER BY r` twice. A
     LIMIT in the inner query and a WHERE in the outer one prevent this.
@@ -85,7 +86,8 @@ def _in_subquery(sql: str, count: int, has_limit: bool) -> str:
         name += "_"
     columns = [f"c{number}" for number in range(count)]
     limit = "" if has_limit else " LIMIT -1"
-    return f"WITH {name}({','.join(columns)}) AS ({sql}\n{limit}) SELECT +{',+'.join(columns)} FROM {name} WHERE 1"
+    outer = f"SELECT +{',+'.join(columns)} FROM {name}" if count <= MAX_COLUMNS else select_split(columns, name).sql
+    return f"WITH {name}({','.join(columns)}) AS ({sql}\n{limit}) {outer} WHERE 1"
 
 
 def names_of(sql: str) -> str:
@@ -119,6 +121,24 @@ def returning_expressions(sql: str, columns: Mapping[str, str]) -> str:
         pieces += sql[done:begin], " ", rewritten
         done = end
     return "".join(pieces) + sql[done:]
+
+
+def returning_short_names(sql: str, columns: Sequence[str]) -> tuple[str, list[str]]:
+    """A statement with RETURNING whose result has short names, and the original names. `*` stands for `columns`."""
+    words = read_tokens(sql)
+    returning = next(place for place, word in enumerate(words) if word.depth == 0 and word.upper() == "RETURNING")
+    values: list[str] = []
+    names: list[str] = []
+    end = begin = words[returning].end
+    for item in result_columns(sql, words, returning):
+        end = item.words[-1].end
+        if item.words == ["*"]:
+            values += map(quoted, columns)
+            names += columns
+        else:
+            values.append(sql[item.words[0].begin : (item.expression or item.words)[-1].end])
+            names.append(item.name)
+    return f"{sql[:begin]} {', '.join(f'{value} AS _' for value in values)} {sql[end:]}", names
 
 
 def _for_star(column: str, typed: Mapping[str, str]) -> str:

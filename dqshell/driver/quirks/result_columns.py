@@ -14,6 +14,7 @@ from ...sqltext.quoting import unquoted
 from ...sqltext.tokens import Token, read_tokens
 
 _RESULT_PAGE_BYTES = 4096 - 16  # bytes, without the header of the response and the number of columns
+MAX_COLUMNS = _RESULT_PAGE_BYTES // 8 - 1  # of a result, with the shortest names
 _MAX_QUERY_CHARACTERS = 1 << 20  # characters of a query that is examined
 
 _BLANKS = " \t\n\f\r"
@@ -100,13 +101,15 @@ def _ends_the_items(words: Sequence[Token], place: int) -> bool:
 
 def long_names(query: str) -> list[str] | None:
     """The names of the columns of a SELECT, if they are too long for the server, and its text tells them."""
+    return _long_names(query) if may_list_long_names(query) else None
+
+
+def may_list_long_names(query: str) -> bool:
     if not _RESULT_PAGE_BYTES // 8 <= len(query) <= _MAX_QUERY_CHARACTERS:
-        return None
+        return False
     # On the wire, each name takes its bytes and up to 8 more. This spares most queries the reading of their tokens.
     most_bytes = len(query.encode(errors="replace")) + 8 * (query.count(",") + 1)
-    if most_bytes < _RESULT_PAGE_BYTES:
-        return None
-    return _long_names(query)
+    return most_bytes >= _RESULT_PAGE_BYTES
 
 
 @lru_cache(maxsize=32)
@@ -119,7 +122,11 @@ def _long_names(query: str) -> list[str] | None:
     if any(column.words[-1] == "*" for column in columns):
         return None
     names = [column.name for column in columns]
-    return names if sum(map(_size_on_the_wire, names)) >= _RESULT_PAGE_BYTES else None
+    return names if fill_a_page(names) else None
+
+
+def fill_a_page(names: Sequence[str]) -> bool:
+    return sum(map(_size_on_the_wire, names)) >= _RESULT_PAGE_BYTES
 
 
 def _size_on_the_wire(name: str) -> int:

@@ -13,6 +13,7 @@ from ...sqltext.quoting import fold, folded_name, quoted, text_literal
 from ...sqltext.tokens import tokens
 from ...wire.rows import Page
 from .releases import OUR_NAME_PREFIX
+from .wide_tables import WideTables, views_and_wide_tables
 
 Ask = Callable[[str], Page]
 """Runs a query, and returns all its rows. Raises DatabaseError."""
@@ -45,11 +46,7 @@ def _columns_query(schema: str, objects: str, condition: str = "1") -> str:
         AND upper(c.type) IN ('DATETIME', 'DATE', 'TIMESTAMP', 'BOOLEAN')"""
 
 
-def _views_query(schema: str) -> str:
-    return f"SELECT name FROM {quoted(schema)}.sqlite_master WHERE type = 'view'"
-
-
-QUERIES_FOR_MAIN = (_columns_query("main", _MAIN_OBJECTS), _views_query("main"))
+QUERIES_FOR_MAIN = (_columns_query("main", _MAIN_OBJECTS), views_and_wide_tables("main"))
 """What `TypedColumns.read_all` asks on a connection that has only the schema main."""
 
 
@@ -65,7 +62,7 @@ class TypedColumns:
         self.schemas = schemas
         self._reached: set[str] = set()  # guarded tables that a trigger may write to
         self._columns: dict[str, set[str]] = {}  # folded names, by table
-        self._views: set[str] = set()
+        self.wide = WideTables(schemas)  # they come with the views, which saves a request
 
     @property
     def are_none(self) -> bool:
@@ -88,7 +85,8 @@ class TypedColumns:
                 rows = ask(_columns_query(schema, self._objects, _IS_STORED))
             self._add(rows, schema)
         for schema in self.schemas:
-            self._views.update(fold(str(name)) for (name,) in ask(_views_query(schema)))
+            for name, is_view, has_long_names in ask(views_and_wide_tables(schema)):
+                self.wide.add(fold(str(name)), bool(is_view), bool(has_long_names))
 
     def read_for_write(self, ask: Ask, table: str) -> None:
         """Read only what `written_with` needs for this table."""
@@ -115,13 +113,13 @@ class TypedColumns:
 
     def may_be_in(self, table: str) -> bool:
         """Whether the table or view with this folded name may have a typed column."""
-        return table in self._columns or table in self._views
+        return table in self._columns or table in self.wide.views
 
     def may_be_returned_by(self, sql: str) -> bool:
         """Whether a statement may return a typed column: it names the column, or uses a view or `*`."""
         words = list(tokens(sql))
         names = set(map(folded_name, words))
-        if names & self._views:
+        if names & self.wide.views:
             return True
         tables = names & self._columns.keys()
         if not tables:

@@ -217,7 +217,6 @@ class Sender:
             connection.exec("PRAGMA temp_store=MEMORY")
         is_open = state.transaction.is_open
         self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
-        state.wide_rows.prepare(connection, statement, self._behind)
         self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params

@@ -14,7 +14,6 @@ from ...wire.rows import Rows
 from ..node.connection import Connection
 from ..quirks.declared_types import SCHEMA_VERSION, DeclaredTypes
 from ..quirks.releases import KEEPS_TRANSACTIONS
-from ..quirks.wide_rows import WideRows
 from ..routing.link import Link
 from ..routing.lost_locks import how_to_release
 from ..routing.reply import ReplyTimeout
@@ -72,7 +71,6 @@ class State:
         self.link = link
         self.unsafe = unsafe
         self.declared = DeclaredTypes(partial(ReplyTimeout, link), unsafe or readonly)
-        self.wide_rows = WideRows(partial(ReplyTimeout, link))
         self.transaction = Transaction()
         self.commits = LargeCommits(link, is_off=unsafe)
         self.temporary = TemporaryObjects()
@@ -144,7 +142,6 @@ class State:
         losses = f"lost with the last connection: {self.temporary.lost}" if self.temporary.lost else ""
         connection = self.link.get(then, is_for_reading, losses)
         self.declared.connected(connection, is_open=not self.link.is_bare)
-        self.wide_rows.connected()
         self.commits.connected(connection)
         self.load.connected()
         self.transaction.connected()
