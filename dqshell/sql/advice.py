@@ -122,7 +122,7 @@ def _column_names(session: Session, sql: str) -> list[str]:
 
 def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent."""
-    if not in_script:
+    if not in_script or error.context:  # the context is a line of an imported file, which is no dump
         return ""
     parent = error.reason.removeprefix("no such table: main.")
     is_missing = isinstance(error, ProgrammingError) and parent != error.reason

@@ -200,12 +200,12 @@ def test_what_cannot_be_meant_is_refused_before_anything_is_done(into: Into) -> 
     done = into.run("1,2\n", "--table", "")
     assert (done.code, done.stderr) == (2, Facts("error: the table", "no name"))
     into.sql("DROP TABLE t")
-    many = ",".join(f"c{number}" for number in range(256))
-    for data, name in ((f"{many}\n", "data.csv"), (json.dumps({str(key): 1 for key in range(256)}), "data.jsonl")):
+    many = ",".join(f"c{number}" for number in range(2001))
+    for data, name in ((f"{many}\n", "data.csv"), (json.dumps({str(key): 1 for key in range(2001)}), "data.jsonl")):
         done = into.run(data, name=name)
-        assert (done.code, done.first) == (2, Facts("256 columns", "too many", "255"))
+        assert (done.code, done.first) == (2, Facts("2,001 columns", "too many", "2,000"))
     assert into.sql("SELECT name FROM sqlite_schema") == ""
-    assert "with 255 columns" in into.run(many.removesuffix(",c255")).stderr
+    assert into.run(f"{many}\n{many}\n".replace(",c2000", "")).stderr == Facts("2000 columns", "1 row imported")
 
 
 def test_a_file_in_another_format_is_not_taken_for_csv(into: Into) -> None:

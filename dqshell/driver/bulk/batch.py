@@ -20,11 +20,13 @@ from ...sqltext.statement import Statement
 from ...wire.values import Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
+from ..quirks.releases import COUNTS_IN_A_BYTE, identify
 from ..sessions.bulk_work import BulkWork
 from ..sessions.session import Session
 from .pack import Pack
 
 Row = Sequence[Value]
+Position = tuple[int, int]  # of a row in a batch: the number of its pack, and its place in that
 
 
 MAX_PARAMS = 255  # all servers count up to here correctly
@@ -116,12 +118,22 @@ class InsertStatement(BulkWork):
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Run the statement for each pack. After Busy, the next call goes on with the pack that was refused."""
-        # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
-        execute = connection.exec_again if self._to_send[0].count in self._usual else connection.exec
         while self._to_send:
-            answer = execute(statement.sql, self._to_send[0].encode(), self._work_while_waiting, reply_timeout())
-            self.changed += answer.rows_affected
-            self._to_send.popleft()
+            self._send_next(connection, statement.sql, self._to_send[0], reply_timeout)
+
+    def _send_next(self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]) -> None:
+        """Send the next rows, whose parameters `pack` has."""
+        params = pack.encode()
+        if len(params) > MAX_PARAMS and identify(connection).may(COUNTS_IN_A_BYTE):
+            from ..quirks.many_parameters import with_values  # only the oldest servers need it
+
+            answer = connection.exec(with_values(sql, pack.values, None), reply_timeout=reply_timeout())
+        else:
+            # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
+            execute = connection.exec_again if pack.count in self._usual else connection.exec
+            answer = execute(sql, params, self._work_while_waiting, reply_timeout())
+        self.changed += answer.rows_affected
+        self._to_send.popleft()
 
     def _work_while_waiting(self) -> bool:
         """Encode the next pack, or else do some of the caller's work. Returns whether more may be left to do."""
@@ -137,17 +149,32 @@ class InsertStatement(BulkWork):
 
 
 class Batch:
-    """Rows that are committed together. If it `stops`, nothing is inserted after the first bad row."""
+    """Rows that are committed together.
 
-    def __init__(self, session: Session, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
+    Nothing is inserted after `most_bad` bad rows. The rows that are `known_bad` count as such without being tried.
+    """
+
+    def __init__(
+        self,
+        session: Session,
+        insert: InsertStatement,
+        packs: Sequence[Pack],
+        most_bad: int | None,
+        known_bad: Mapping[Position, Error] | None = None,
+    ) -> None:
         self._session = session
         self._insert = insert
         self._packs = packs
-        self._stops = stops
+        self._most_bad = most_bad
+        self._known_bad = known_bad or {}
         self.sent = 0  # good rows
         self.inserted = 0  # those of them that are in the table afterwards
-        self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
+        self.bad: dict[Position, Error] = {}  # why rows cannot be inserted
         self._is_saved = False  # whether there is a savepoint before the current rows
+
+    @property
+    def has_stopped(self) -> bool:
+        return len(self.bad) == self._most_bad
 
     def rejected(self) -> Iterator[Rejected]:
         """The bad rows, in order."""
@@ -178,9 +205,10 @@ class Batch:
 
     def _insert_carefully(self, number: int, first: int, count: int) -> None:
         """Insert some rows of a pack. If that fails, try each half separately."""
-        if self.bad and self._stops:
+        if self.has_stopped:
             return
-        error = self._attempt(self._packs[number].part(first, count))
+        known = (self._known_bad.get((number, place)) for place in range(first, first + count))
+        error = next(filter(None, known), None) or self._attempt(self._packs[number].part(first, count))
         if error is None:
             self.sent += count
             self.inserted += self._insert.changed

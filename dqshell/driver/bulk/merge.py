@@ -21,12 +21,15 @@ from typing import NamedTuple
 
 from ...errors import DataError, IntegrityError
 from ...sqltext.statement import Statement
+from ...wire.values import Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .batch import DEFAULT, InsertStatement
 
 _INCOMING = "dqshell_incoming"
 _VALUE = "dqshell_value_"
+_LOOKALIKE = "dqshell_lookalike_"
+_NOTES = "dqshell_notes"
 
 
 class Merge(NamedTuple):
@@ -35,9 +38,12 @@ class Merge(NamedTuple):
     columns  those that the rows have values for
     updated  those of them that may be set in an existing row
     steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
-             that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers
+             that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers. It is
+             also given those that have had lookalikes (see Pack), which the statements get from `incoming_lookalike`
+    notes    collects what these statements say about lookalikes, with `note`
 
-    `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace.
+    `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace, as long as
+    there are no lookalikes.
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """
@@ -45,7 +51,8 @@ class Merge(NamedTuple):
     table: str
     columns: Sequence[str]
     updated: Sequence[str]
-    steps: Callable[[Collection[int]], Sequence[str]]
+    steps: Callable[[Collection[int], Collection[int]], Sequence[str]]
+    notes: set[tuple[Value, ...]]
     may_try_insert: bool
 
 
@@ -54,15 +61,26 @@ def incoming_value(place: int) -> str:
     return f"NEW.{_VALUE}{place}"
 
 
+def incoming_lookalike(place: int) -> str:
+    """The SQL for the lookalike of a value of the row, which is NULL if it has none."""
+    return f"NEW.{_LOOKALIKE}{place}"
+
+
+def note(place: int, clauses: str) -> str:
+    """A step that notes this place and the type of its lookalike, if a SELECT with these clauses finds a row."""
+    return f"INSERT INTO {_NOTES} SELECT {place}, typeof({incoming_lookalike(place)}) {clauses}"
+
+
 class MergeStatement(InsertStatement):
     """Carries out a Merge. The session's guards see an INSERT into the real table."""
 
     def __init__(self, merge: Merge, meanwhile: Callable[[], bool] | None) -> None:
-        self._head = f"INSERT INTO {merge.table}({','.join(merge.columns)}) VALUES"
-        super().__init__((self._head, ""), len(merge.columns), meanwhile, {})
+        head = f"INSERT INTO {merge.table}({','.join(merge.columns)}) VALUES"
+        super().__init__((head, ""), len(merge.columns), meanwhile, {})
         self._merge = merge
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
+        self._ambiguous: list[int] = []  # places that have had lookalikes
         self._setups: dict[str, str] = {}  # by the name of the temporary table
 
     def samples(self) -> list[tuple[str, int]]:
@@ -72,28 +90,38 @@ class MergeStatement(InsertStatement):
         return samples
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
-        if self._merge.may_try_insert:
+        self._ambiguous = sorted(set(self._ambiguous).union(*(pack.lookalikes for pack in self._to_send)))
+        if self._merge.may_try_insert and not self._ambiguous:
             # That is faster as long as all rows are new. The trigger goes on with the first pack that has failed.
             with suppress(IntegrityError, DataError):
                 super().send(connection, Statement(statement.sql.replace("INTO", "OR ABORT INTO", 1)), reply_timeout)
                 return
         for pack in self._to_send:
             self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
-        name = f"{_INCOMING}_{len(self._unused)}"  # other steps get another table
+        name = f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}"  # other steps get another table
         if name not in self._setups:
             self._setups[name] = self._setup(name)
         # Each time, because the temporary objects end with their connection, and a rollback may take them back.
         connection.exec(self._setups[name], reply_timeout=reply_timeout())
-        rows = statement.sql.removeprefix(self._head)
-        super().send(connection, Statement(f"INSERT INTO {name} VALUES{rows}"), reply_timeout)
+        row = f"({','.join('?' * (self.width + len(self._ambiguous)))})"
+        sql = f"INSERT INTO {name} VALUES{','.join([row] * self._to_send[0].count)}"
+        if not self._ambiguous:
+            super().send(connection, Statement(sql), reply_timeout)
+            return
+        while self._to_send:
+            self._send_next(connection, sql, self._to_send[0].with_lookalikes(self._ambiguous), reply_timeout)
+        notes = connection.query(f"SELECT DISTINCT * FROM {_NOTES}", reply_timeout=reply_timeout())
+        self._merge.notes.update(notes.fetchall())
 
     def _setup(self, name: str) -> str:
         merge = self._merge
-        columns = ", ".join(f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns))
-        steps = "; ".join(merge.steps(self._unused))
-        return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {columns} FROM {merge.table} LIMIT 0;
+        columns = [f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns)]
+        columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._ambiguous]
+        steps = "; ".join(merge.steps(self._unused, self._ambiguous))
+        return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {", ".join(columns)} FROM {merge.table} LIMIT 0;
+            CREATE TEMP TABLE IF NOT EXISTS {_NOTES}(place, type);
             CREATE TEMP TRIGGER IF NOT EXISTS {name} BEFORE INSERT ON {name} BEGIN {steps}; END;
-            DELETE FROM {name}"""
+            DELETE FROM {name}; DELETE FROM {_NOTES}"""
 
     def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:
         """An upsert that costs as much, because the next leader could not judge a trigger that it does not have."""

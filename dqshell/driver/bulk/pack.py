@@ -9,7 +9,7 @@ from itertools import chain
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.statement import Statement
 from ...sqltext.target import StatementTarget
-from ...wire.values import FLOAT, HOLE, NULL, TEXT, Encoded, Value
+from ...wire.values import FLOAT, HOLE, MAX_PARAMS, NULL, TEXT, Encoded, ManyParams, Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..sessions.bulk_work import BulkWork
@@ -25,6 +25,7 @@ class Pack:
         self.width = width
         self.count = len(values) // width  # of rows
         self.origin = origin  # returns where a row came from, by its position
+        self.lookalikes: dict[int, Sequence[Value]] = {}  # for a Merge: second values of some columns, by their places
         self._encoded: Encoded | None = None
 
     @property
@@ -42,7 +43,15 @@ class Pack:
         if count == self.count:
             return self
         values = self.values[first * self.width : (first + count) * self.width]
-        return Pack(values, self.width, lambda place: self.origin(first + place))
+        part = Pack(values, self.width, lambda place: self.origin(first + place))
+        part.lookalikes = {place: column[first : first + count] for place, column in self.lookalikes.items()}
+        return part
+
+    def with_lookalikes(self, places: Sequence[int]) -> Pack:
+        """A pack whose rows have the lookalikes of these columns as further values."""
+        columns = [self.values[place :: self.width] for place in range(self.width)]
+        columns += [self.lookalikes.get(place, [None] * self.count) for place in places]
+        return Pack(list(chain.from_iterable(zip(*columns, strict=True))), len(columns), self.origin)
 
     @property
     def is_encoded(self) -> bool:
@@ -55,7 +64,7 @@ class Pack:
         return self._encoded
 
     def _encode(self) -> Encoded:
-        return Encoded(self.values)
+        return ManyParams(self.values) if len(self.values) > MAX_PARAMS else Encoded(self.values)
 
 
 class JoinedPack(Pack):
@@ -71,6 +80,7 @@ class JoinedPack(Pack):
         self.width = width
         self.count = count
         self.origin = origin
+        self.lookalikes = {}
         self._encoded = None
 
     @property
@@ -97,7 +107,7 @@ class JoinedPack(Pack):
             if self.reals:
                 # A text with this byte could be taken for the placeholder of a number.
                 if HOLE[:1] in data:
-                    return Encoded(self.values)
+                    return super()._encode()
                 for place in self.reals:
                     fields[place :: self.width] = (HOLE,) * self.count
                     codes[place :: self.width] = bytes((FLOAT,)) * self.count
@@ -105,7 +115,7 @@ class JoinedPack(Pack):
                 columns = [self.reals[place] for place in sorted(self.reals)]
                 # The placeholders are filled row by row.
                 reals = columns[0] if len(columns) == 1 else list(chain.from_iterable(zip(*columns, strict=True)))
-        return Encoded.joined(data, self.separator, bytes(codes), reals) or Encoded(self.values)
+        return Encoded.joined(data, self.separator, bytes(codes), reals) or super()._encode()
 
 
 _SAVEPOINT = "dqshell_together"

@@ -10,5 +10,6 @@
 driver/bulk/.
 
 `run` carries out the `plan` of `dqshell import`, for which `columns` matches the fields to the table, and `rejects`
-keeps the bad records. `conflicts` and `keys` are for --on-conflict. `like_sqlite3` is the `.import` of scripts.
+keeps the bad records. `conflicts`, `keys` and `lookalikes` are for --on-conflict. `like_sqlite3` is the `.import` of
+scripts.
 """

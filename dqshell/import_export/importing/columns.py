@@ -148,7 +148,6 @@ class ColumnChoice:
         """Return the columns with these names, or all columns if there are no names. Creates a missing table."""
         if known is None:
             return self._create(names, source)
-        check_number(len(names or known))
         if not names:
             return known
         by_name = {fold(name): (name, kind) for name, kind in known}

@@ -2,6 +2,8 @@
 
 Only the keys count for which the file has all columns. They are tried in turn, and the first that finds a row decides.
 If the record has another row's value for a second key, the update violates that key, and the record is a bad one.
+
+A field that is what `export` writes for the present value leaves that value alone (see lookalikes.py).
 """
 
 from __future__ import annotations
@@ -10,8 +12,9 @@ from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from itertools import islice, pairwise
 
+from ...driver import Value
 from ...driver.bulk.batch import DEFAULT
-from ...driver.bulk.merge import Merge, incoming_value
+from ...driver.bulk.merge import Merge, incoming_lookalike, incoming_value, note
 from ...errors import DataError, InterfaceError
 from ...render.literals import identifier
 from ...sqltext.quoting import fold, quoted, text_literal
@@ -19,18 +22,15 @@ from ...sqltext.schema import SchemaReader
 from ...sqltext.tokens import tokens
 from .json_records import parse
 from .keys import Key, TableKeys
+from .lookalikes import is_garbled_to, is_same
 from .plan import ImportPlan
 from .records import Record, Records
-from .table import TargetTable, ask
+from .table import MAX_COLUMNS, TargetTable, ask
 
 _SAMPLE_OBJECTS = 1000  # of JSON, among which one must have a key
+_MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
 _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
 _NEXT_RECORD = "SELECT RAISE(IGNORE)"
-
-
-def _as_integer(text: str) -> str:
-    """The SQL for the integer that is written exactly as this text, or else for the text."""
-    return f"CASE CAST({text} AS INTEGER) || '' WHEN {text} THEN CAST({text} AS INTEGER) ELSE {text} END"
 
 
 def _same_id(column: str, value: str, key: Key) -> str:
@@ -43,12 +43,19 @@ def _same_id(column: str, value: str, key: Key) -> str:
     return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
 
 
+def _is_worth_a_note(place: int) -> str:
+    """The SQL for whether a field may stand for a blob or an empty text. Blobs sort after all other values."""
+    return f"({incoming_lookalike(place)} >= x'' OR {incoming_lookalike(place)} = '')"
+
+
 class Conflicts:
     """The table of an import with --on-conflict. Raises InterfaceError if it has no key."""
 
     def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
         self._target = target
         self._plan = plan
+        self._columns: Sequence[str] = ()  # those of the file
+        self._notes: set[tuple[Value, ...]] = set()
         schema = SchemaReader(partial(ask, target.session))
         table = None if target.session.is_missing() else schema.table(target.name)
         if table is None:
@@ -113,27 +120,38 @@ class Conflicts:
         keys = self._covered_by(columns)
         if not keys:
             raise self._no_key()
+        if len(columns) > _MAX_MERGED_COLUMNS:
+            raise InterfaceError(
+                f"--on-conflict takes at most {_MAX_MERGED_COLUMNS:,} columns, so nothing was imported",
+                advice="Divide the columns among several files that each have the key, and name them with --columns.",
+            )
+        self._columns = columns
         updated = []
         if self._plan.updates:
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
         ask(self._target.session, "PRAGMA temp_store=MEMORY")
-        may_try_insert = not (self._has_triggers or self._plan.form.is_json or any(map(self._untyped, keys)))
-        return Merge(
-            self._target.sql, list(map(quoted, columns)), updated, partial(self._steps, columns), may_try_insert
-        )
+        may_try_insert = not (self._has_triggers or self._plan.form.is_json)
+        return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
 
-    def _steps(self, columns: Sequence[str], unused: Collection[int]) -> list[str]:
+    def stored_instead_of(self, type: str) -> set[str]:
+        """The columns that have got a new value from a field whose lookalike is a "blob", or an empty "text"."""
+        return {name for place, name in enumerate(self._columns) if (place, type) in self._notes}
+
+    def _steps(self, unused: Collection[int], ambiguous: Collection[int]) -> list[str]:
+        columns = self._columns
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
+        lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
         new_row = self._new_row(given)
         steps: list[str] = []
         for key in self._covered_by(list(given)):
-            match = self._keys.match(key, new_row)
-            if self._plan.form.is_json:
-                match += "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
-            changes = self._changes(key, given) if self._plan.updates else {}
-            steps += self._steps_for_existing_row(match, changes)
-            if integers := {name: _as_integer(given[name]) for name in self._untyped(key)}:
-                steps += self._steps_for_existing_row(self._keys.match(key, new_row | integers), changes)
+            changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
+            for match in self._matches(key, given, lookalikes):
+                for place in ambiguous:
+                    if value := changes.get(columns[place]):
+                        is_changed = f"{_is_worth_a_note(place)} AND NOT {is_same(quoted(columns[place]), value)}"
+                        steps.append(note(place, f"FROM {self._target.sql} WHERE {match} AND {is_changed}"))
+                steps += self._steps_for_existing_row(match, changes)
+        steps += [note(place, f"WHERE {_is_worth_a_note(place)}") for place in ambiguous]
         names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
@@ -141,25 +159,32 @@ class Conflicts:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return steps
 
-    def _untyped(self, key: Key) -> list[str]:
-        """The columns of a key in which the text '1' of a csv file does not find the integer 1 by itself."""
-        if not self._plan.form.has_only_texts:
-            return []
-        untyped = {column.name for column in self._table.columns if column.type.upper() in ("", "ANY")}
-        return [name for name in key.columns if name in untyped]
+    def _matches(self, key: Key, given: dict[str, str], lookalikes: dict[str, str]) -> Iterator[str]:
+        """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes."""
+        new_row = self._new_row(given)
+        is_given = ""
+        if self._plan.form.is_json:
+            is_given = "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
+        yield self._keys.match(key, new_row) + is_given
+        if others := {name: f"ifnull({lookalikes[name]}, {given[name]})" for name in key.columns if name in lookalikes}:
+            yield self._keys.match(key, new_row, new_row | others) + is_given
 
     def _new_row(self, given: dict[str, str]) -> dict[str, str]:
         """The value of each column if the record is inserted."""
         row = {column.name: "NULL" for column in self._table.writable_columns} | self._table.defaults
         return row | {name: self._unless_absent(value, row[name]) for name, value in given.items()}
 
-    def _changes(self, key: Key, given: dict[str, str]) -> dict[str, str]:
+    def _changes(self, key: Key, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
         """The values for a row that this key has found. Setting the key itself would cost a search for children."""
         changes = {}
         for name, value in given.items():
             if key.fixes(name):
                 continue
-            changes[name] = self._unless_absent(value, quoted(name))
+            old = quoted(name)
+            is_unedited = is_garbled_to(old, value, self._plan.form)
+            if name in lookalikes:
+                is_unedited += f" OR {old} IS NOT NULL AND {is_same(old, lookalikes[name])}"
+            changes[name] = f"CASE WHEN {is_unedited} THEN {old} ELSE {self._unless_absent(value, old)} END"
             if name in self._table.primary_key:
                 changes[name] = _same_id(name, changes[name], key)
         return changes
@@ -174,9 +199,13 @@ class Conflicts:
         if changes:
             yield from self._refusals_of_cascades(match, changes)
             assignments = ", ".join(f"{quoted(name)} = {value}" for name, value in changes.items())
-            yield f"UPDATE{self._or_abort} {table} SET {assignments} WHERE {match}"
+            update = f"UPDATE{self._or_abort} {table} SET {assignments} WHERE {match}"
+            if self._has_triggers:  # they would change something, such as a timestamp, for an unedited record
+                cases = [f"WHEN NOT {is_same(quoted(name), value)} THEN 1" for name, value in changes.items()]
+                update += f" AND CASE {' '.join(cases)} END"  # SQLite limits a chain of ORs
+            yield update
             yield f"{_NEXT_RECORD} WHERE changes()"
-        if not changes or self.has_ignoring_trigger:
+        if not changes or self._has_triggers:
             yield f"{_NEXT_RECORD} FROM {table} WHERE {match}"
 
     def _refusals_of_cascades(self, match: str, changes: dict[str, str]) -> Iterator[str]:

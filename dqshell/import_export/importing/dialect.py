@@ -38,6 +38,8 @@ class Form:
     encoding: str = ""
     has_nulls: bool = True  # an empty field is NULL, unless it is quoted
     has_gaps: bool = False  # its writer may not tell an empty text from a missing value
+    is_like_list: bool = False  # it has vertical bars, as the format list, which writes an empty text like NULL
+    is_assumed_cp1252: bool = False  # it is not UTF-8, and the user has named no encoding
     doubt: str = ""  # why the first record, which names the columns, may be a row instead
     skip_lines: int = 0  # lines above the table
     margin: int = 0  # blank columns left of the table

@@ -75,13 +75,20 @@ class TableKeys:
                 names.append(self._columns[node.name])
         return list(dict.fromkeys(names))
 
-    def match(self, key: Key, record: Mapping[str, str]) -> str:
-        """The condition for the row that has the same key as a record, which has SQL for each writable column."""
-        conditions = [
-            f"({term}) = {self.value_of(term, record)} COLLATE {quoted(collation)}" for term, collation in key.terms
-        ]
+    def match(self, key: Key, *records: Mapping[str, str]) -> str:
+        """The condition for the row that has the same key as a record, which has SQL for each writable column.
+
+        With several records, each part of the key may be that of any of them.
+        """
+        conditions = []
+        for term, collation in key.terms:
+            values = list(dict.fromkeys(self.value_of(term, record) for record in records))
+            if len(values) == 1:
+                conditions.append(f"({term}) = {values[0]} COLLATE {quoted(collation)}")
+            else:
+                conditions.append(f"({term}) COLLATE {quoted(collation)} IN ({', '.join(values)})")
         if key.condition:  # both must belong into the index
-            conditions += [f"({key.condition})", self.value_of(key.condition, record)]
+            conditions += [f"({key.condition})", self.value_of(key.condition, records[0])]
         return " AND ".join(conditions)
 
     def value_of(self, expression: str, record: Mapping[str, str]) -> str:

@@ -96,7 +96,6 @@ class DotImport:
         columns = None
         if not self._session.is_missing():
             columns = self._table.columns()
-        check_number(len(columns or ()))
         self._warn_of_format(source.beginning(), columns)
         if columns is None:
             _, header = next(records, (0, None))

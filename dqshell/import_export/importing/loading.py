@@ -9,25 +9,27 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
-from ...driver import Value
-from ...driver.bulk.batch import MAX_PARAMS, Rejected, most_rows
+from ...driver.bulk.batch import Rejected, most_rows
 from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
+from ...driver.bulk.pack import Pack
+from ...driver.bulk.self_references import ORPHAN, Reference
 from ...driver.sessions.large_loads import LoadStopped
 from ...driver.sessions.schema_changes import change_schema
-from ...errors import DataError, Error, LocalProtocolError, Outcome, Partial
+from ...errors import DataError, Error, IntegrityError, LocalProtocolError, Outcome, Partial
 from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold, quoted
 from ...wording import counted
+from .application import warn_of_restart
 from .index_pages import IndexPages
 from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker
 from .source import ImportSource
 from .stray_records import StrayRecords
-from .table import TargetTable
+from .table import MAX_COLUMNS, TargetTable
 
 AnyError = TypeVar("AnyError", bound=Error)
 
@@ -36,6 +38,11 @@ AnyError = TypeVar("AnyError", bound=Error)
 Take = Callable[[int, bool], Chunk | None]
 
 Widen = Callable[[Sequence[str]], None]  # adds columns with these names
+
+ORDER_ADVICE = (
+    "If the order of the rows is the cause, put the parents first, "
+    "or use `.import` in a transaction that begins with `PRAGMA defer_foreign_keys=ON`."
+)
 
 
 class Loading:
@@ -64,6 +71,7 @@ class Loading:
         # Rejected records, each with the number of rows that must be settled before it is reported.
         self._waiting: deque[tuple[int, Rejected]] = deque()
         self._has_read_all = False
+        self._references: Sequence[Reference] = ()  # the foreign keys of a table that refers to itself
 
     def create_table(self, statement: str) -> None:
         """Create a table whose columns are named by the first record. Raises Error with advice for resuming.
@@ -97,8 +105,10 @@ class Loading:
         make_bulk = partial(
             Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
         )
-        bulk = make_bulk()
+        self._references = table.references(rows.names)
+        bulk = make_bulk(references=self._references)
         bulk.check()
+        warn_of_restart(table, console)
         self.bulk = bulk
         columns = list(bulk_options.get("columns", ()))
 
@@ -149,15 +159,15 @@ class Loading:
         bulk.applied, bulk.settled = self.bulk.applied, self.bulk.settled
         self.bulk = bulk
 
-    def _row(self, record: Record, rows: RowMaker, widen: Widen) -> Sequence[Value] | DataError:
+    def _row(self, record: Record, rows: RowMaker, widen: Widen) -> Pack | DataError:
         """The row for a record, or why it is bad. Raises Error if a column cannot be added."""
         while True:
             try:
-                return rows.row(record)
+                return rows.pack_records([record])
             except UnknownKeys as error:
                 # Keys that differ only in case share a column, and an empty one is named "?".
                 names = list({fold(key): key or "?" for key in error.keys}.values())
-                are_possible = rows.width + len(names) <= MAX_PARAMS and "\0" not in "".join(names)
+                are_possible = rows.width + len(names) <= MAX_COLUMNS and "\0" not in "".join(names)
                 if self.added is None or not are_possible:
                     return error
             except DataError as error:
@@ -174,9 +184,7 @@ class Loading:
             self.last_line = record[0]
             if isinstance(row, DataError):
                 if self._reject is None:
-                    bulk.flush()
-                    bulk.stopped_at = Rejected(record, (), row)
-                    raise row
+                    self._stop_at(Rejected(record, (), row), bulk)
                 rows_before = self.read - 1 - self.skipped - len(self._bad)
                 # Before the next step, because reporting it twice is better than never.
                 self._waiting.append((rows_before, Rejected(record, (), row)))
@@ -184,8 +192,25 @@ class Loading:
                 if len(self._waiting) >= MAX_BATCH_ROWS:
                     bulk.flush()
                 self.settle()
+            elif row.lookalikes:  # only a pack keeps them
+                bulk.extend(row)
             else:
-                bulk.add(row, record)
+                bulk.add(row.values, record)
+
+    def _stop_at(self, bad: Rejected, bulk: Bulk) -> NoReturn:
+        """Commit the rows before a record that is no row, and raise its error."""
+        try:
+            bulk.flush()
+        except IntegrityError as error:
+            if not self.may_be_out_of_order(error):  # otherwise, the parent may merely come after this record
+                raise
+            bulk.fell_short = True
+        bulk.stopped_at = bad
+        raise bad.error
+
+    def may_be_out_of_order(self, error: Error) -> bool:
+        """Whether a row may have failed only because it refers to one that comes later in the file."""
+        return bool(self._references) and error.reason.startswith(ORPHAN)
 
     def settle(self) -> None:
         """Report bad records that the next run may skip."""
@@ -248,8 +273,12 @@ class Loading:
             advice = f"To resume, run the import with `--skip {done}`."
         if self.bulk is not None and self.bulk.stopped_at is not None:
             line = self.bulk.stopped_at.line
-            advice = f"Correct line {line} first. {advice}".rstrip()
-            advice += f" To leave out line {line} instead, use `--skip {done + 1}`."
+            first_step = f"Correct line {line} first."
+            if self.may_be_out_of_order(error):
+                first_step = f"Line {line} refers to a row that is missing, or comes in a later batch. {ORDER_ADVICE}"
+            advice = f"{first_step} {advice}".rstrip()
+            if not self.bulk.fell_short:
+                advice += f" To leave out line {line} instead, use `--skip {done + 1}`."
         return advice.lstrip()
 
 

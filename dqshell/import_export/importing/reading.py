@@ -62,6 +62,7 @@ def open_records(
         form.format = "xlsx"
         return SheetRecords(source, form, width, names_columns, listener)
     text = Text(source, form.encoding, listener)
+    form.is_assumed_cp1252 = text.encoding == "cp1252" and not form.encoding
     _detect_json(text.head, source, form, listener)
     if form.format == "json":
         return JsonValues(text, set(map(fold, columns)), listener, form.sheet)
@@ -83,6 +84,7 @@ def open_records(
     form.format = "csv"
     separators = dialect.find(text.head, form, delimiter, width, names_columns, listener)
     records = open_delimited(text, separators, form, source.name, listener)
+    form.is_like_list = separators.column == "|"
     form.has_gaps = _quotes_needlessly(text.head, separators.column)
     records.skip_lines(form.skip_lines)
     if form.margin:

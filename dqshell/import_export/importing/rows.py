@@ -18,7 +18,9 @@ from ...driver.bulk.batch import DEFAULT
 from ...driver.bulk.pack import JoinedPack, Pack
 from ...driver.quirks.typed_values import Fitted, needs_fitting
 from ...errors import DataError
+from ..column_kinds import is_for_numbers, takes_blobs
 from .json_records import Objects
+from .lookalikes import Lookalikes, is_hex_blob
 from .records import Record, Records
 
 # A number as SQLite reads it.
@@ -62,6 +64,9 @@ class RowMaker:
         self.example = ""  # the first of them
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
+        self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
+        self.lookalikes: Lookalikes | None = None  # is needed if the table may have the rows already
+        self.names = [name for name, _ in columns]
         self.records = records
         self._remaining: Iterator[Record] = chain(again, records)
         self._is_begun = not again  # the records of `again` have been taken
@@ -71,7 +76,7 @@ class RowMaker:
         self._is_typed = format not in ("csv", "tsv")  # otherwise, all fields are texts
         self._objects: Objects | None = None
         if format in ("jsonl", "json"):
-            self._objects = Objects([name for name, _ in columns], defaults)
+            self._objects = Objects(self.names, defaults)
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
         self._numbers: dict[int, str] = {}  # the names of the numeric columns, by position
@@ -88,14 +93,13 @@ class RowMaker:
         if needs_fitting(kind):
             self._converters[place] = Fitted(name, kind, has_nulls=self._has_nulls).__getitem__
             return
-        if not self._is_typed and _is_for_numbers(kind):
-            self._numbers[place] = name
-            return
-        if kind == "BLOB" or (kind == "" and is_json):
+        if takes_blobs(kind, is_json):
             self._converters[place] = _blob_or_text
-        elif is_json and not _is_for_numbers(kind):
+        elif is_json and not is_for_numbers(kind):
             self._converters[place] = _storable
-        if is_required:
+        if not self._is_typed and is_for_numbers(kind):
+            self._numbers[place] = name
+        elif is_required:
             self._required.append(place)
 
     def add_column(self, name: str) -> None:
@@ -103,6 +107,7 @@ class RowMaker:
         assert self._objects is not None
         self._objects.add_column(name)
         self._converters[self.width] = _blob_or_text
+        self.names.append(name)
         self.width += 1
 
     def skip(self, number: int) -> int:
@@ -127,7 +132,7 @@ class RowMaker:
         records = list(islice(self._remaining, number))
         if not records:
             return None
-        return self._chunk(len(records), records.__getitem__, lambda: self._pack_records(records))
+        return self._chunk(len(records), records.__getitem__, lambda: self.pack_records(records))
 
     def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
         before = self.odd, self.rounded
@@ -137,22 +142,32 @@ class RowMaker:
             self.odd, self.rounded = before
             return Chunk(None, count, record)
 
-    def _pack_records(self, records: Sequence[Record]) -> Pack:
+    def pack_records(self, records: Sequence[Record]) -> Pack:
         """The rows for these records. Raises DataError."""
         fields = list(chain.from_iterable(map(self._fields, records)))
-        return Pack(self._values(fields), self.width, records.__getitem__)
+        return self._converted(Pack(fields, self.width, records.__getitem__))
+
+    def _converted(self, fields: Pack) -> Pack:
+        pack = Pack(self._values(fields.values), self.width, fields.origin)  # type: ignore[arg-type]
+        if self.lookalikes:
+            self.lookalikes.add_to(pack, fields.values)
+        return pack
 
     def _pack(self, taken: Pack) -> Pack:
         """Convert the texts of a pack to values of the right types. Raises DataError."""
         joined = taken if isinstance(taken, JoinedPack) else _join_again(taken)
         # Texts that need no conversion are sent as they are in the file, and SQLite reads the integers among them.
-        needs_conversion = self._null is not None or self._converters
-        if joined is not None and not needs_conversion and not (joined.has_nulls and self._required):
+        if joined is not None and not self._needs_conversion(joined):
             reals = self._reals_in(joined)
-            if reals is not None:
+            if reals is not None and not (self.lookalikes and self.lookalikes.may_be_in(joined)):
                 joined.reals = reals
                 return joined
-        return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts
+        return self._converted(taken)
+
+    def _needs_conversion(self, joined: JoinedPack) -> bool:
+        if self._null is not None or self._converters or (joined.has_nulls and self._required):
+            return True
+        return b"\\x" in joined.data  # it may be a blob
 
     def _reals_in(self, joined: JoinedPack) -> dict[int, Sequence[float]] | None:
         """The numbers of columns of reals, by position. None if a column for numbers has anything else."""
@@ -167,10 +182,6 @@ class RowMaker:
                     return None
                 reals[place] = numbers
         return reals
-
-    def row(self, record: Record) -> Sequence[Value]:
-        """Convert a record. Raises DataError if it is invalid."""
-        return self._values(self._fields(record))
 
     def _fields(self, record: Record) -> Sequence[Any]:
         """One field for each column. Raises DataError."""
@@ -198,11 +209,9 @@ class RowMaker:
     def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
         """Convert the fields of one or more rows. Raises DataError."""
         if self._is_typed:
-            return self._apply_converters(list(fields))
-        try:
-            _check_text("".join(fields))  # type: ignore[arg-type]
-        except TypeError:  # some are NULL
-            _check_text("".join(filter(None, fields)))
+            return self._note_hex_texts(self._apply_converters(list(fields)))
+        text = "".join(filter(None, fields))
+        _check_text(text)
         values: list[Value] = list(fields)
         if self._null is not None:
             values = [None if value == self._null else value for value in values]
@@ -214,7 +223,14 @@ class RowMaker:
             column = values[place :: self.width]
             if not _are_integers(column):
                 values[place :: self.width] = [self._number_of(value, name) for value in column]
-        return self._apply_converters(values)
+        values = self._apply_converters(values)
+        return self._note_hex_texts(values) if "\\x" in text else values
+
+    def _note_hex_texts(self, values: list[Value]) -> list[Value]:
+        for index, value in enumerate(values):
+            if isinstance(value, str) and "\\" in value and is_hex_blob(value):
+                self.hex_texts.add(self.names[index % self.width])
+        return values
 
     def _apply_converters(self, values: list[Value]) -> list[Value]:
         """Convert the columns that accept only some values, and those of blobs. Raises DataError."""
@@ -241,6 +257,8 @@ class RowMaker:
             return value
         if value.lower().lstrip("+-") in ("inf", "infinity"):  # as sqlite3, PostgreSQL and earlier exports write it
             return float(value)
+        if is_hex_blob(value):  # it becomes a blob, or gets a warning of its own
+            return value
         if not self.odd:
             self.example = f"{value!r:.60} in {name}"
         self.odd += 1
@@ -289,11 +307,6 @@ def _reals_of(column: Sequence[Value]) -> list[float] | None:
     return numbers if total - total == 0 else None  # not 0 if there is an inf or a nan, which SQLite does not read
 
 
-def _is_for_numbers(kind: str) -> bool:
-    """Whether a column of this declared type converts texts to numbers (sqlite.org/datatype3.html)."""
-    return "INT" in kind or not (kind == "" or any(word in kind for word in ("CHAR", "CLOB", "TEXT", "BLOB")))
-
-
 def _check_text(text: bytes | str) -> None:
     """Raise DataError for invalid UTF-8, which would be stored as broken text."""
     try:
@@ -308,7 +321,7 @@ def _check_text(text: bytes | str) -> None:
 
 
 def _blob_or_text(field: Value) -> Value:
-    r"""The value of a field in a BLOB column: `\x` and hex digits become a blob, anything else stays as it is."""
+    r"""The value of a field in a column for blobs: `\x` and hex digits become a blob, anything else stays as it is."""
     if isinstance(field, str) and field.startswith("\\x"):
         try:
             return bytes.fromhex(field[2:])

@@ -12,19 +12,20 @@ from ...driver.bulk.insert import Bulk
 from ...errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
 from ...output.console import Console
 from ...sqltext.quoting import quoted
-from ...wording import counted, listed, plural
+from ...wording import counted, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .conflicts import Conflicts
 from .json_records import UnknownKeys
-from .loading import Loading
+from .loading import ORDER_ADVICE, Loading
+from .lookalikes import Lookalikes
 from .plan import DETECTED, ImportPlan
 from .reading import open_records
 from .records import Record, Records
 from .rejects import RejectFile
 from .rows import RowMaker
 from .source import ImportSource
-from .table import TargetTable, drop_if_empty
+from .table import TargetTable, drop_if_empty, named_columns
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _DUPLICATE = "UNIQUE constraint failed"
@@ -52,6 +53,7 @@ class Import:
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
         self._rejected = 0
+        self._may_be_out_of_order = False  # whether a rejected row may refer to one that came later
         self._rejects = RejectFile(plan.reject, appends=plan.skip > 0)
 
     def run(self, source: ImportSource) -> ExitCode:
@@ -67,6 +69,7 @@ class Import:
                 # After the last commit, an interrupt is no failure: whoever ran it again would have all rows twice.
                 is_too_late = self._loading.is_complete and isinstance(error, (Cancelled, Interrupted))
                 if not is_too_late:
+                    self._warn_of_hex_texts()
                     raise self._with_progress(error) from None
                 self._conclude(self._console.clock() - begun)
             finally:
@@ -110,6 +113,8 @@ class Import:
         # An update keeps each column that a record leaves out, whether it has a default or not.
         optional = range(len(columns)) if merge and plan.form.is_json else defaults
         rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, optional)
+        if merge:
+            rows.lookalikes = Lookalikes([kind for _, kind in columns], plan.form, plan.null)
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
         self._loading.run(
@@ -147,6 +152,7 @@ class Import:
     def _reject(self, rejected: Rejected) -> None:
         """Handle a row that could not be inserted."""
         self._rejected += 1
+        self._may_be_out_of_order |= self._loading.may_be_out_of_order(rejected.error)
         if self._rejected <= _MAX_SHOWN_RECORDS and not self._plan.reject:
             self._console.caveat(f"line {rejected.line} is skipped: {rejected.error.message}")
         self._rejects.add(rejected)
@@ -158,6 +164,7 @@ class Import:
             self._console.notice(f"{self._plan.file} has no records: nothing was imported")
             return
         self._loading.settle()
+        self._warn_of_hex_texts()
         self._report_oddities(rows)
         speed = f"in {seconds:.1f} s"
         if seconds >= 1:
@@ -174,6 +181,19 @@ class Import:
             summary += " (`--reject FILE` saves all of them, with reasons)"
         tell = self._console.caveat if self._rejected else self._console.conclude
         tell(summary)
+        if self._may_be_out_of_order:
+            cause = "A rejected row refers to one that is missing, or comes in a later batch."
+            self._console.tell("hint", f"{cause} {ORDER_ADVICE}", shown=True)
+
+    def _warn_of_hex_texts(self) -> None:
+        if self._rows is None or self._loading.bulk is None or not self._loading.imported:
+            return
+        names = self._conflicts.stored_instead_of("blob") if self._conflicts else self._rows.hex_texts
+        if names:
+            self._console.warning(
+                rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(names)}. "
+                "If they are blobs, copy the rows with an export to .sql instead, which is exact"
+            )
 
     def _report_oddities(self, rows: RowMaker) -> None:
         """Point out what was imported, but may not be what the user wanted."""
@@ -187,11 +207,10 @@ class Import:
             caveat(
                 f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
             )
+        if self._conflicts:
+            rows.emptied &= self._conflicts.stored_instead_of("text")
         if rows.emptied:
-            columns = (
-                f"{plural(len(rows.emptied), 'column', 'columns')} {listed(sorted(rows.emptied), _MAX_SHOWN_RECORDS)}"
-            )
-            emptied = f"empty fields became NULL in the numeric {columns}"
+            emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
                 caveat(f"{emptied}; if they are texts, drop the table and import again with `--types text`")
             elif self._plan.form.format == "tsv":  # it has another notation for NULL
@@ -208,8 +227,11 @@ class Import:
                 self._loading.settle()
             error = _error_about_file(error, bulk)
         if self._is_in_transaction:
+            if self._loading.may_be_out_of_order(error):
+                error = error.amended(advice=ORDER_ADVICE)
             if bulk is not None and self._session.transaction.is_open:
-                return error.amended(detail=f"the {bulk.applied:,} rows before it belong to the open transaction")
+                rows = f"{counted(bulk.applied, 'row')} before it {plural(bulk.applied, 'belongs', 'belong')}"
+                return error.amended(detail=f"the {rows} to the open transaction")
             return error
         is_empty = (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN
         if self._choice.has_created_table and is_empty:

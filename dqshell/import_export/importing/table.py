@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice
 from math import isfinite
 from typing import NamedTuple
 
 from ...driver import Session, Value
-from ...driver.bulk.batch import MAX_PARAMS
+from ...driver.bulk.self_references import Reference
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.literals import identifier
@@ -19,17 +19,29 @@ from ...render.values import real_text
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
 from ...system.interrupts import raise_if_interrupted
+from ...wording import listed, plural
+from ..column_kinds import STRICT_ANY
 from .records import Records
 
+MAX_COLUMNS = 2000  # of a table in SQLite
 _MAX_LEADING_ZEROS = 10  # that are tried before the number of a repeated name
 _COLUMNS_PER_LINE = 4  # columns of a CREATE TABLE
 _RECORDS_AT_ONCE = 1000
+_MAX_NAMED_COLUMNS = 5
 
 
 def check_number(columns: int) -> None:
-    """Refuse more columns than there can be parameters. Raises InterfaceError."""
-    if columns > MAX_PARAMS:
-        raise InterfaceError(f"{columns} columns are too many: a statement can have {MAX_PARAMS} values")
+    """Refuse more columns than a new table can have. Raises InterfaceError."""
+    if columns > MAX_COLUMNS:
+        raise InterfaceError(
+            f"{columns:,} columns are too many: a table of SQLite can have {MAX_COLUMNS:,}",
+            advice="Divide the columns among several files, and import each into a table of its own.",
+        )
+
+
+def named_columns(names: Collection[str]) -> str:
+    """Some columns in a message: "columns a and b"."""
+    return f"{plural(len(names), 'column', 'columns')} {listed(sorted(names), _MAX_NAMED_COLUMNS)}"
 
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
@@ -87,7 +99,28 @@ class TargetTable:
         self.is_view = table.is_view
         self.defaults = table.defaults
         self.required = frozenset(column.name for column in table.writable_columns if column.is_not_null)
-        return [(column.name, column.type.upper()) for column in table.writable_columns]
+        columns = [(column.name, column.type.upper()) for column in table.writable_columns]
+        if any(kind == "ANY" for _, kind in columns) and self._is_strict():
+            return [(name, STRICT_ANY if kind == "ANY" else kind) for name, kind in columns]
+        return columns
+
+    def _is_strict(self) -> bool:
+        entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
+        return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
+
+    def references(self, columns: Sequence[str]) -> list[Reference]:
+        """The foreign keys of rows with these columns, if one refers to the table itself, and they are enforced."""
+        places = {fold(name): place for place, name in enumerate(columns)}
+        keys = SchemaReader(partial(ask, self.session)).foreign_keys(self.name)
+        keys = [key for key in keys if key.fits_parent and all(fold(name) in places for name in key.columns)]
+        refers_to_itself = any(fold(key.parent) == fold(self.name) for key in keys)
+        if not refers_to_itself or ask(self.session, "PRAGMA foreign_keys") != [(1,)]:
+            return []
+        references = []
+        for key in keys:
+            own_places = [places[fold(name)] for name in key.columns]
+            references.append(Reference(own_places, quoted(key.parent), list(map(quoted, key.parent_columns))))
+        return references
 
 
 def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[str, str]]]:

@@ -156,8 +156,8 @@ class Text(Peeked):
 
     def __init__(self, source: ImportSource, encoding: str, listener: Listener) -> None:
         file = unpacked(source)
-        encoding = _codec_name(encoding) or _detect_encoding(file.head, source.name, listener)
-        in_utf_8 = file if encoding == "utf-8" else _Converted(file, encoding)
+        self.encoding = _codec_name(encoding) or _detect_encoding(file.head, source.name, listener)
+        in_utf_8 = file if self.encoding == "utf-8" else _Converted(file, self.encoding)
         super().__init__(in_utf_8, least=1)
         self.head = self._rest = self.head.removeprefix(BOM_UTF8)
         self._has_only_returns = b"\r" in self.head and b"\n" not in self.head

@@ -1,0 +1,31 @@
+"""Tell from the declared type of a column, in capitals, what it does with a field (sqlite.org/datatype3.html)."""
+
+from __future__ import annotations
+
+import re
+
+STRICT_ANY = "STRICT ANY"
+"""Our name for ANY in a STRICT table, where it converts nothing. In other tables, ANY is a type for numbers."""
+
+# The types of SQLite, MySQL, PostgreSQL, SQL Server and Oracle.
+_FOR_BLOBS = re.compile(r"(LONG *)?(\w*BLOB|(VAR)?BINARY|BYTEA|BYTES|IMAGE|RAW)\b")
+
+
+def is_for_texts(kind: str) -> bool:
+    """Whether SQLite stores numbers as texts in such a column."""
+    return "INT" not in kind and any(word in kind for word in ("CHAR", "CLOB", "TEXT"))
+
+
+def is_for_numbers(kind: str) -> bool:
+    """Whether an import reads texts as numbers for such a column."""
+    return "INT" in kind or not (kind == "" or "BLOB" in kind or is_for_texts(kind))
+
+
+def converts_nothing(kind: str) -> bool:
+    """Whether such a column can have 1, 1.0 and '1' as three values."""
+    return kind == STRICT_ANY or not (is_for_texts(kind) or is_for_numbers(kind))
+
+
+def takes_blobs(kind: str, is_json: bool) -> bool:
+    r"""Whether an import reads `\x` and hex digits as a blob for such a column."""
+    return _FOR_BLOBS.match(kind) is not None or (kind == "" and is_json)
