@@ -25,7 +25,8 @@ from ..system.atomic_file import AtomicFile, explained
 from ..system.environment import Writer
 from ..system.interrupts import raise_if_interrupted
 from .consistent_read import Reader, read_consistently
-from .importing.table import TargetTable
+from .importing.table import TargetTable, named_columns
+from .lossy_values import lossy_values, report
 from .nul_texts import WholeTexts
 
 _BY_ENDING = {
@@ -80,6 +81,7 @@ class TableExport:
         self._settings = settings
         self._is_view = table.is_view
         self._names = [column for column, _ in columns]
+        self._lossy = [lossy_values(kind, column in table.required, settings) for column, kind in columns]
         # With its table, a column that was dropped meanwhile is an error. Alone, SQLite would take its name for a text.
         selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
         self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
@@ -87,12 +89,15 @@ class TableExport:
     def run(self, write: Write) -> None:
         """Raises Error."""
         if self._is_view:  # its values are computed, and another version of SQLite may compute others
-            self._write(self._session, write)
+            whole = WholeTexts(self._session, self._query.sql, self._names)
+            _write_rows(whole, self._settings, write, self._console.caveat)
         else:
             read_consistently(self._session, self._console, lambda _: [self._query], self._write, write)
 
     def _write(self, reader: Reader, write: Write) -> None:
-        _write_rows(WholeTexts(reader, self._query.sql, self._names), self._settings, write, self._console.caveat)
+        whole = WholeTexts(reader, self._query.sql, self._names, self._lossy)
+        _write_rows(whole, self._settings, write, self._console.caveat)
+        report(whole, self._settings, self._console)
 
 
 def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
@@ -101,10 +106,10 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     names = whole.names
     if whole.cut and not renderer.keeps_nul:
         cut = ", ".join(names[place] for place in whole.cut)
-        tell(f"texts are cut off at a NUL in {cut}; the formats json, jsonl and insert write them completely")
+        tell(f"texts are cut off at a NUL in {cut}; an export to .sql is exact, and json also has them completely")
         whole.cut = []
     result = whole.run()
-    is_utf_8 = True
+    not_utf_8: set[str] = set()  # the names of the columns with such texts
     is_unambiguous = True
     columns = names or result.columns or []
     is_list = settings.mode == "list"  # it has neither quotes nor escapes, so its cells must be seen one by one
@@ -112,20 +117,20 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
         renderer.columns(columns)
         for page in whole.pages(result, lambda: None if is_list else renderer.form()):
             raise_if_interrupted()
-            is_utf_8 = is_utf_8 and _is_utf_8(page)
             if is_list:
                 is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator)
             if isinstance(page, str):
                 renderer.text(page)
             else:
                 renderer.rows(page)
+                not_utf_8.update(columns[place] for place in _not_utf_8(page))  # the compiled module writes none
     except Cancelled:
         raise Interrupted("interrupted") from None
     finally:
         result.close()
     renderer.finish()
-    if not is_utf_8 and settings.mode != "insert":
-        tell("some texts are not UTF-8; only the format insert writes them so that they can be read back")
+    if not_utf_8 and settings.mode != "insert":
+        tell(f"some texts in the {named_columns(not_utf_8)} are not UTF-8; only an export to .sql can be read back")
     if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
         tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
     if not is_unambiguous:
@@ -138,7 +143,14 @@ def _is_unambiguous(page: str | Page, separator: str) -> bool:
     return not any(mark in texts for mark in (separator, "\n", '"'))
 
 
-def _is_utf_8(page: str | Page) -> bool:
+def _not_utf_8(page: Page) -> list[int]:
+    """The positions of the columns that have texts which are not UTF-8."""
+    if _is_utf_8(page):
+        return []
+    return [place for place, column in enumerate(zip(*page, strict=True)) if not _is_utf_8([column])]
+
+
+def _is_utf_8(page: Page) -> bool:
     try:
         "".join(_texts(page)).encode()
     except UnicodeEncodeError:

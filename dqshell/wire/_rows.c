@@ -4,8 +4,7 @@
    the two. Wherever a row is malformed or a value needs special care, the functions here leave the work to Python:
 
      decode(body, at, columns)        a list of tuples; None for a malformed body
-     write(body, at, columns, form)   the text of all rows; None for a malformed body, and for text that is not UTF-8 in a
-                                      format that has to be
+     write(body, at, columns, form)   the text of all rows; None for a malformed body, and for text that is not UTF-8
      encode(rows, size)               a body without names, as a server would send it, with the next tuples from an iterator
                                       until it has `size` bytes; None if there are no more. Texts are given as bytearrays
 
@@ -538,7 +537,7 @@ static PyObject *write_rows(PyObject *module, PyObject *arguments)
     if (out.broken && !PyErr_Occurred())
         PyErr_NoMemory();
     else if (is_sound && !PyErr_Occurred())
-        made = PyUnicode_DecodeUTF8(out.data, (Py_ssize_t)out.size, how.format < JSON ? "surrogateescape" : "strict");
+        made = PyUnicode_DecodeUTF8(out.data, (Py_ssize_t)out.size, "strict");
     PyMem_Free(out.data);
     if (PyErr_Occurred() && PyErr_ExceptionMatches(PyExc_UnicodeDecodeError))
         PyErr_Clear();

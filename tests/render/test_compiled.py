@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.skipif(rows.compiled() is None, reason="the compiled module was not built")
 
-ONLY_UTF8 = ("insert", "json", "jsonl")  # other texts are left to Python there
 FAST = ("ascii", "csv", "insert", "json", "jsonl", "list", "tabs", "tsv")
 
 AWKWARD: list[Row] = [
@@ -122,7 +121,7 @@ def test_every_awkward_value_comes_as_text(mode: str) -> None:
     bodies = responses(names, [[row] for row in AWKWARD])
     text, pages = shown(chosen, names, bodies)
     assert text == shown(chosen, names, bodies, plainly=True)[0]
-    assert pages == len(AWKWARD) - (2 if mode in ONLY_UTF8 else 0)
+    assert pages == len(AWKWARD) - 2  # texts that are not UTF-8 are left to Python
 
 
 @pytest.mark.parametrize("mode", FAST)

@@ -1,0 +1,74 @@
+"""Imports into a table that refers to itself, whose rows may come before their parents."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.cli.test_value_pairs import tables
+from tests.facts import Facts
+
+__all__ = ["tables"]
+
+ROWS = 700
+
+
+@pytest.fixture
+def staff(tables):
+    """Writes a file in which the second person's boss is the last one. Its line N has the id N."""
+    tables.sql(
+        """CREATE TABLE teams(id INTEGER PRIMARY KEY); INSERT INTO teams VALUES (1);
+        CREATE TABLE t(id INTEGER PRIMARY KEY, team INT NOT NULL REFERENCES teams, boss INT REFERENCES T)"""
+    )
+
+    def write(changes):
+        fields = dict.fromkeys(range(2, ROWS + 2), "1,2") | {2: "1,", 3: f"1,{ROWS + 1}"} | changes
+        Path("t.csv").write_text("id,team,boss\n" + "".join(f"{id},{rest}\n" for id, rest in fields.items()))
+
+    return write
+
+
+def rows(tables):
+    assert tables.sql("PRAGMA foreign_key_check") == []
+    return int(*tables.sql("SELECT count(*) FROM t"))
+
+
+@pytest.mark.parametrize("bad", ["1,9999", "9,2", ",2", "1,2,3"])
+def test_the_bad_record_is_blamed_and_not_one_whose_parent_comes_later(tables, staff, bad):
+    staff({600: bad})
+    done = tables.load("csv")
+    assert (done.code, done.first) == (1, Facts("line 600"))
+    assert "leave out" not in done.stderr  # --skip would also leave out the good records before it
+    skip = rows(tables)
+    assert not skip or f"--skip {skip}`" in done.stderr
+    staff({})
+    assert (tables.load("csv", "t", "--skip", str(skip)).code, rows(tables)) == (0, ROWS)
+
+
+def test_the_rows_before_an_orphan_stay_if_they_need_no_others(tables, staff):
+    staff({3: "1,599", 600: "1,9999"})
+    assert (tables.load("csv").stderr, rows(tables)) == (Facts("line 600", "--skip 599"), 598)
+
+
+@pytest.mark.parametrize("options", [(), ("--on-conflict", "update")])
+def test_only_bad_records_and_their_descendants_are_rejected(tables, staff, options):
+    staff({10: "1,600", 20: "1,650", 600: "1,9999", 650: ",2"})
+    assert tables.load("csv", "t", "--reject", "bad", *options).code == 1
+    assert [json.loads(line)["line"] for line in Path("bad").read_text().splitlines()] == [10, 20, 600, 650]
+    assert rows(tables) == ROWS - 4
+
+
+def test_across_batches_the_hint_names_the_order_and_a_way_that_works(tables, staff):
+    staff({})
+    pragma = "PRAGMA defer_foreign_keys=ON"
+    assert tables.dqshell("sql", "--transaction", ".import -H t.csv t").stderr == Facts("order", pragma)
+    done = tables.load("csv", "t", "--batch", "100")
+    assert (done.code, done.stderr) == (1, Facts("line 3", "order", pragma, "--skip 1"))
+    tables.sql("--transaction", pragma, ".import -H --skip 1 t.csv t")
+    assert rows(tables) == ROWS
+
+
+def test_nothing_is_an_orphan_while_foreign_keys_are_off(tables, staff):
+    staff({5: "1,9999", 600: ",2"})
+    done = tables.dqshell("sql", "PRAGMA foreign_keys=OFF", ".import -H t.csv t")
+    assert (done.first, tables.sql("SELECT count(*) FROM t")) == (Facts("line 600"), ["598"])
