@@ -43,7 +43,8 @@ def servers(cluster: Sandbox, database: str) -> str:
 def test_a_table_is_what_it_is_whatever_its_columns_are_declared(servers: str, database: str, tmp_path: Path) -> None:
     path = tmp_path / "t.csv"
     done = within("-s", servers, "export", database, "t", "-o", str(path), "-H")
-    assert (done.code, done.stdout, done.stderr) == (0, "", f"notice: {path}: {len(path.read_bytes())} bytes\n")
+    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("column at", "column flag", ".sql"))
+    assert done.stderr.endswith(f"\nnotice: {path}: {len(path.read_bytes())} bytes\n")
     assert path.read_bytes() == 'a,"b c",at,flag\r\n1,"x,y",,\r\n2,"é",2024,5\r\n3,,1.5,yes\r\n'.encode()
     assert sorted(other.name for other in tmp_path.iterdir()) == ["t.csv"]
 
@@ -108,7 +109,7 @@ def test_a_text_with_a_nul_is_whole_or_said_to_be_cut(servers: str, database: st
         assert done.code == 0, done
         return done.stdout, done.stderr
 
-    assert written("-f", "json") == ('[{"b c":null},\n{"b c":"x\\u0000y"}]\n', "")
+    assert written("-f", "json") == ('[{"b c":null},\n{"b c":"x\\u0000y"}]\n', Facts("import", "NUL", "b c", ".sql"))
     assert written("-f", "insert t") == ("INSERT INTO t VALUES(NULL);\nINSERT INTO t VALUES('x'||char(0)||'y');\n", "")
     text, said = written("-f", "csv")
     assert text == "\r\nx\r\n"
@@ -270,3 +271,12 @@ def test_a_list_that_cannot_be_read_back_is_reported(servers: str, database: str
     done = within("-s", servers, "export", database, "--query", query)
     assert done.code == 0
     assert ("-f csv" in done.stderr) is (text != "plain")
+
+
+def test_a_file_with_an_unknown_ending_gets_a_hint_that_works(servers, database, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert within("-s", servers, database, "CREATE VIEW numbers AS SELECT a FROM t").code == 0
+    done = within("-s", servers, "export", "numbers", "numbers.txt", "-f", "csv", DQSHELL_DATABASE=database)
+    [command] = [line.split()[1:] for line in done.stderr.splitlines() if line.startswith("  dqshell")]
+    assert (done.code, within(*command).code) == (2, 0)
+    assert (tmp_path / "numbers.txt").read_text() == "1\n2\n3\n"

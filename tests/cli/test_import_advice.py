@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+import shlex
 from pathlib import Path
 
 import pytest
 
+from tests.cli.program import within
 from tests.cli.test_short_forms import run, suggested
 from tests.facts import Facts
 
@@ -108,3 +110,14 @@ def test_the_hint_does_not_choose_between_two_similar_columns(run):
     assert run("'CREATE TABLE sales(id PRIMARY KEY, margin, [margin %])'").code == 0
     for header, names in ("id,Margin ($)", "id,COLUMN"), ("No,margin %,margin", "'id,margin %,margin'"):
         assert run("import - sales --on-conflict update", stdin=f"{header}\n").stderr.endswith(f" {names}\n")
+
+
+def test_the_example_for_all_or_nothing_leaves_no_row_of_a_bad_file(cluster, database, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    [example] = [line for line in within("import", "--help").stdout.splitlines() if '".import' in line]
+    dqshell = "-s", cluster.addresses[0], database
+    assert within(*dqshell, "CREATE TABLE books(id INT, stock INT CHECK (stock >= 0))").code == 0
+    for stock, code, rows in (-1, 1, "0\n"), (1, 0, "3\n"):
+        (tmp_path / "books.csv").write_text(f"id,stock\n1,5\n2,{stock}\n3,5\n")
+        assert within(*dqshell, *shlex.split(example)[2:]).code == code
+        assert within(*dqshell, "SELECT count(*) FROM books").stdout == rows

@@ -98,7 +98,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 )
 @click.option("--null", type=Kind("TEXT"), help="read a field that equals TEXT as NULL")
 @click.option(
-    "--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="the number of rows in each transaction"
+    "--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="the most rows in one transaction"
 )
 @click.option(
     "--on-conflict",
@@ -142,13 +142,15 @@ def import_(
     """Insert the records of FILE ("-" is standard input) into a table of DATABASE, or of the configured one.
 
     Reads csv, tsv, JSON and spreadsheets. Without --table, a new table is named after the file. The first record names
-    the columns of a new table. Exits with 1 if records were rejected.
+    the columns of a new table. Exits with 1 at a bad record; the rows before it stay. To import all or nothing, use
+    .import with --transaction, as in the last example.
 
     Examples:
       dqshell import people.csv
       dqshell import library books.csv --table books -H
       dqshell import prices.csv --table books -H --on-conflict update
       generate | dqshell import - --table events -f jsonl --reject bad.jsonl
+      dqshell library --transaction ".import -H books.csv books"
 
     tsv has the escapes of PostgreSQL's COPY and MySQL. JSON has one object on each line, or is an array of objects.
     Compression, encoding and separators are detected and reported. Rows are added to an existing table only if --table
@@ -160,9 +162,10 @@ def import_(
 
     With --on-conflict, the file must have all columns of the primary key, or of a unique index. A record with the same
     values there as a row is a duplicate; NULL equals nothing. ignore skips duplicates, and no other bad record. update
-    sets the file's columns in that row, and keeps the others, also those that an object of JSON leaves out. Nothing is
-    deleted. A record is bad if it matches two rows, or would change a primary key, or a value that a foreign key
-    refers to.
+    sets the file's columns in that row, and keeps the others, also those that an object of JSON leaves out. A field
+    that is what export writes for the present value leaves that value alone, and a record that changes no value fires
+    no trigger. Nothing is deleted. A record is bad if it matches two rows, or would change a primary key, or a value
+    that a foreign key refers to.
 
     Rows are committed in batches. Each batch is applied exactly once, even if the leader changes. For that, the
     database has a table dqshell_sessions during the import.
@@ -441,7 +444,7 @@ def _check_last_word(
     call: Call, session: Session, words: Sequence[str], table: str | None, options: Sequence[str]
 ) -> None:
     """If there is nothing to export, raise InterfaceError with the other reading of a word such as sales.csv."""
-    if not words or not exporting.is_file_name(words[-1]):
+    if not words or not {".", "/"}.intersection(words[-1]):
         return
     *others, last = words
     is_empty = _is_empty(session)
@@ -451,7 +454,7 @@ def _check_last_word(
     if table is not None and not is_empty:
         problem = f"there is no table {identifier(table)}"
     if last in (table, session.database):
-        arguments = ["DATABASE", *others] if is_empty else [*others, "TABLE"]
+        arguments = [call.database or "DATABASE", *others] if is_empty else [*others, "TABLE"]
         command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
         names = f"\n{call.which_databases(session.database)}" if is_empty else ""
         raise InterfaceError(problem, advice=f"A file needs -o before it:\n  {command}{names}")
