@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.facts import Facts
-from tests.peers.test_lxd_restore import members
+from tests.peers.test_lxd_restore import SETTING, members, setting
 from tests.peers.test_recovery import lxc
 
 __all__ = ["members"]
@@ -24,3 +24,44 @@ def test_an_updated_profile_keeps_its_settings(members, tmp_path):
         for name, config in ("web", {"limits.cpu": "2"}), ("mail", {}):
             profile = json.loads(first.lxc("query", f"/1.0/profiles/{name}"))
             assert (profile["description"], profile["config"]) == ("ours", config)
+
+
+def test_each_table_with_a_key_survives_its_own_export(members, tmp_path):
+    first = members.running[1]
+    lxc(first, "network", "acl", "create", "web")
+    lxc(first, "network", "acl", "rule", "add", "web", "ingress", "action=allow", "protocol=tcp", "destination_port=80")
+    lxc(first, "profile", "set", "default", 'user.note=a "b", \\x41')
+    lxc(first, "config", "set", f"{SETTING}=12")
+
+    def sql(query):
+        """LXD's own answer, which is a drawn table."""
+        lines = first.run("lxd", "sql", "global", query).splitlines()
+        return [line.strip("| ") for line in lines if line.startswith("|")][1:]
+
+    def content(table):
+        names = [name for name in sql(f"SELECT name FROM pragma_table_info('{table}')") if name != "heartbeat"]
+        values = " || ',' || ".join(f'typeof("{name}") || hex("{name}")' for name in names)
+        return sql(f"SELECT {values} AS v FROM {table}")
+
+    has_key = """EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE pk)
+        OR EXISTS (SELECT 1 FROM pragma_index_list(s.name) WHERE "unique")"""
+    tables = sql(f"SELECT name FROM sqlite_master AS s WHERE type = 'table' AND ({has_key})")
+    filled = sql(" UNION ALL ".join(f"SELECT DISTINCT '{table}' FROM {table}" for table in tables))
+    assert "blob" in content("networks_acls")[0]
+    for table in filled:
+        before, file = content(table), str(tmp_path / f"{table}.csv")
+        assert members.dqshell("export", "--timeout=30", table, "-H", "-o", file).code == 0
+        done = members.dqshell("import", "--timeout=30", file, table, "-H", "--on-conflict", "update")
+        assert (done.code, done.stderr, content(table)) == (0, Facts("0 new"), before)
+    assert "web" in first.lxc("network", "acl", "list")
+
+
+def test_an_imported_setting_stays_after_the_advised_restart(members, tmp_path):
+    lxc(members.running[1], "config", "set", f"{SETTING}=12")
+    file = tmp_path / "settings.csv"
+    file.write_text(f"key,value\n{SETTING},24\n")
+    done = members.dqshell("import", "--timeout=30", "-q", str(file), "CONFIG", "-H", "--on-conflict", "update")
+    assert (done.code, done.stderr, setting(members)) == (0, Facts("systemctl restart lxd"), "12")
+    members.restart(1)
+    lxc(members.running[1], "config", "set", "images.remote_cache_expiry=3")
+    assert setting(members) == "24"
