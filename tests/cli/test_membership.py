@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.cluster.membership import identity
+from dqshell.driver import Session
 from dqshell.errors import MAY_STILL_ARRIVE, InterfaceError
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
@@ -239,25 +240,68 @@ def test_dot_commands_that_make_no_sense_are_refused_before_anything_is_asked(li
     assert "cannot connect" not in done.stderr
 
 
+def remove_the_third(cluster: Sandbox, *options: str, **variables: str) -> Finished:
+    return within("-s", cluster.addresses[0], "remove", "--yes", *options, cluster.addresses[2], **variables)
+
+
+@pytest.fixture
+def shop(fresh_cluster: ClusterFactory) -> Sandbox:
+    """A cluster whose database `shop` is known to this user."""
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
+    return cluster
+
+
+def become_a_new_user(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for variable in "XDG_STATE_HOME", "XDG_CACHE_HOME":
+        monkeypatch.setenv(variable, str(home / "new"))
+
+
+def fill_the_second_disk(cluster: Sandbox) -> None:
+    resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    assert run(cluster, "shop", "INSERT INTO t VALUES (1)").code == 0
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_database_that_cannot_be_looked_up_causes_no_election(shop: Sandbox, tmp_path: Path, monkeypatch) -> None:
+    shop.kill(3)
+    become_a_new_user(tmp_path, monkeypatch)
+    done = remove_the_third(shop, DQSHELL_DATABASE="shop")
+    assert (done.code, done.stderr, leader_of(shop, [1, 2])) == (0, Facts("not checked", "'shop'"), 1)
+
+
+@pytest.mark.slow
+def test_a_long_transaction_survives_the_removal_of_a_stopped_voter(shop: Sandbox) -> None:
+    shop.kill(3)
+    with Session(shop.addresses, "shop") as writer:
+        writer.run("BEGIN")
+        writer.run("INSERT INTO t VALUES (1)")
+        done = remove_the_third(shop)
+        assert (done.code, done.stderr) == (0, Facts("not checked", "'shop' stays locked"))
+        writer.run("COMMIT")
+
+
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.3")
-@pytest.mark.parametrize("knows_database", [True, False])
-def test_a_stopped_voter_stays_if_the_others_cannot_commit(
-    fresh_cluster: ClusterFactory, knows_database: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0  # it is known
-    resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))  # like a full disk
-    assert run(cluster, "shop", "INSERT INTO t VALUES (1)").code == 0
-    cluster.kill(3)
-    words = "-s", cluster.addresses[0], "remove", "--yes", "--wait", "2", "--timeout", "2", cluster.addresses[2]
-    if knows_database:
-        refused = within(*words)
-        assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
-    else:
-        for variable in "XDG_STATE_HOME", "XDG_CACHE_HOME":
-            monkeypatch.setenv(variable, str(tmp_path / "new"))
-        refused = within(*words)
-        assert refused.code in (3, 7), refused  # the voter with the full disk may also stop following
-    cluster.start(3)
-    assert run(cluster, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0
+def test_a_stopped_voter_stays_if_the_others_cannot_commit(shop: Sandbox) -> None:
+    fill_the_second_disk(shop)
+    shop.kill(3)
+    refused = remove_the_third(shop, "--wait", "2", "--timeout", "2")
+    assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
+    shop.start(3)
+    assert run(shop, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.timing
+@pytest.mark.servers(since="1.18.3")
+def test_the_hint_of_a_removal_that_hangs_brings_the_writes_back(shop: Sandbox, tmp_path: Path, monkeypatch) -> None:
+    fill_the_second_disk(shop)
+    shop.kill(3)
+    become_a_new_user(tmp_path, monkeypatch)
+    done = remove_the_third(shop, "--wait", "2", "--timeout", "2")
+    assert (done.code, done.stderr) == (5, Facts("not checked", "disks of", shop.addresses[1], "restart"))
+    shop.kill(2)
+    shop.start(2)
+    wait_until(lambda: run(shop, "shop", "INSERT INTO t VALUES (2)").code == 0, "writes do not come back")
+    assert run(shop, "shop", "SELECT DISTINCT a FROM t ORDER BY a").stdout == "1\n2\n"

@@ -18,8 +18,8 @@ The check must not cost a voter. A leader that stays in service keeps the leader
 
 A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
 others who made the old majority make the new one. And they have to commit the change without that node. Nor does a
-stopped node need one to give up its vote, if a database is known: a test write shows that the others commit. But one
-that we cannot reach may still be voting.
+stopped node need one to give up its vote: any write shows that the others commit, and an election beside it may stop
+the cluster. But one that we cannot reach may still be voting.
 """
 
 from __future__ import annotations
@@ -90,8 +90,8 @@ class QuorumCheckStep(TransferStep):
         return [one.address for one in self._in_turn]
 
 
-def is_needed(plan: Plan, node: Member, *, has_database: bool = True) -> bool:
-    """Whether a plan that gives up `node` relies on unchecked voters. `has_database`: a test write is possible."""
+def is_needed(plan: Plan, node: Member) -> bool:
+    """Whether a plan that gives up `node` relies on unchecked voters."""
     if node.role != VOTER:
         return False
     at = _loses_vote(plan, node)
@@ -99,8 +99,7 @@ def is_needed(plan: Plan, node: Member, *, has_database: bool = True) -> bool:
     voters = [one for one in plan.states[at] if one.role == VOTER]
     # A drained voter may help to commit the change, and go down afterwards.
     counts_on_drained = any(one.drained for one in voters if one.id != node.id)
-    write_suffices = node.is_stopped and has_database
-    return keeps_vote or (len(voters) % 2 == 1 and not write_suffices) or counts_on_drained
+    return keeps_vote or (len(voters) % 2 == 1 and not node.is_stopped) or counts_on_drained
 
 
 def with_check(

@@ -144,7 +144,7 @@ class _StepRunner:
         return f"{self._move_leadership(step)} leads"
 
     def _check_writes_without(self, node: Member) -> None:
-        """The long write for which a check was withheld may be a commit that waits for this voter. Raises Refused."""
+        """Try a test write in place of a withheld check, if the voter does not answer. Raises Refused if it fails."""
         if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
             return
         if database := database_to_lock(self._look(), self._target.network, self._policy):

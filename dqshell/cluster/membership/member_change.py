@@ -26,6 +26,7 @@ from ...errors import (
 )
 from ...system.log import Logger
 from ...system.shell_command import shell_command
+from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.plan import AddStep, AssignStep
 from ..status.kept_connections import borrow
@@ -83,10 +84,12 @@ class MemberChange:
         self._doubt: OutcomeUnknown | None = None
         self._cause: Error | None = None  # the error of the last request
         self._outdated = ""  # the leader's address, if most voters list other members than it does
+        self._if_it_hangs = ""  # the advice for a request that may still happen, if a cause is likely
 
     def carry_out(self) -> None:
         try:
             view = self._look()
+            self._if_it_hangs = _about_the_disks(self._step, view)
             while not self._is_applied(view):
                 self._request_if_needed(view)
                 has_time = self._observer.countdown.keep_waiting(f"waiting to {self._step}")
@@ -210,7 +213,9 @@ class MemberChange:
             advice += f" {self._about_the_data()} {wait}"
         elif isinstance(self._cause, MembershipChanging):
             advice += f" {wait}"
-        if self._outdated:
+        if self._may_happen and self._if_it_hangs:
+            advice = self._if_it_hangs
+        elif self._outdated:
             nodes = shell_command("dqshell", "nodes")
             advice = f"If `{nodes}` keeps showing different lists, {depose}. {advice}"
         if self._doubt:
@@ -235,7 +240,7 @@ class MemberChange:
     def _unknown(self, why: str, advice: str = "Check the nodes.") -> OutcomeUnknown:
         """The error if we give up although the step may still happen."""
         kind = type(self._doubt) if self._doubt else OutcomeUnknown
-        return kind(f"{self._step}: {self._progress()}; {why}", advice=advice)
+        return kind(f"{self._step}: {self._progress()}; {why}", advice=self._if_it_hangs or advice)
 
     def _progress(self) -> str:
         if self._accepted:
@@ -251,6 +256,14 @@ class MemberChange:
         return "it was not sent"
 
 
+def _about_the_disks(step: AssignStep | AddStep, view: View) -> str:
+    """The advice if the step takes the vote from a node that is down, and hangs; "" for other steps."""
+    if not any(node.id == step.id and not node.is_online for node in view.voters):
+        return ""
+    others = [node.address for node in view.voters if node.is_online]
+    return f"Check the disks of {listed(others)}. If one is full, free some space, and restart its node."
+
+
 def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) -> None:
     if isinstance(step, AddStep):
         connection.add(step.id, step.address)
@@ -263,5 +276,5 @@ def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) ->
 def _is_shared(view: View, id: int) -> bool:
     """Whether a majority of the voters list the same members as the leader, ignoring the one with this id."""
     assert view.leader is not None
-    listed = roles_of(view.leader.members) | {id: None}
-    return sum(roles_of(node.members) | {id: None} == listed for node in view.voters) >= view.quorum
+    roles = roles_of(view.leader.members) | {id: None}
+    return sum(roles_of(node.members) | {id: None} == roles for node in view.voters) >= view.quorum

@@ -59,29 +59,25 @@ def prove_write(
     return (clock.monotonic() - begun) * 1000, problem
 
 
-def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> None:
-    """Raise Refused if a test write fails while this voter is stopped.
+def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> bool:
+    """Make a test write while this voter is stopped. Returns False if none is possible, because of a lock.
 
-    A change of the members would then hang, too, and starting the voter would no longer help.
+    Raises Refused if it fails. A change of the members would hang, too, and starting the voter would no longer help.
     """
-    not_proven = f"it is not proven that the others can commit without {stopped}"
-    way_out = f"{stopped} if it is down, and check the disks of the others. --force does it anyway."
     try:
         with target.session(database, listener, create=False) as session:
-            session.limits.busy = max(session.limits.busy, target.patience)
             _write_nothing(session, target)
-    except Busy:  # a commit that hangs looks just like a long transaction
-        raise Refused(
-            f"not done: {not_proven}: {database!r} stays locked, so the test write has failed",
-            advice=f"If a long transaction holds the lock, --wait allows more time. Otherwise, start {way_out}",
-        ) from None
+    except Busy:  # a commit that hangs looks the same, but a long transaction is far more common
+        return False
     except (Interrupted, Abandoned, NoLeader):
         raise
     except DatabaseError as error:
         raise Refused(
-            f"not done: {not_proven}: the test write has failed: {error.reason}",
-            advice=f"Start {way_out}",
+            f"not done: it is not proven that the others can commit without {stopped}: the test write has failed: "
+            f"{error.reason}",
+            advice=f"Start {stopped} if it is down, and check the disks of the others. --force does it anyway.",
         ) from None
+    return True
 
 
 def _write_nothing(session: Session, target: Target) -> None:

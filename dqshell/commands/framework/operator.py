@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from ...cluster.status.application_members import Membership
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
+_NOT_CHECKED = "whether the other voters can commit is not checked in advance, because"
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
@@ -79,18 +80,11 @@ class Operator(Administrator):
         if plan.dangers:
             self.is_proven = False
             return plan
-        wants_write = self._wants_test_write(plan, node, bool(declined))
-        lacks_database = wants_write and not self._known_database()
-        if not quorum_check.is_needed(plan, node, has_database=not lacks_database):
-            if wants_write and not lacks_database:
-                self.explain(f"first, a test write in {self._known_database()!r} checks that the others can commit")
-                self.conditions.append("the test write succeeds")
+        if not quorum_check.is_needed(plan, node):
+            if self._wants_test_write(plan, node, bool(declined)):
+                self._announce_test_write()
             return plan
         if not declined:
-            if not quorum_check.is_needed(plan, node):
-                self.tell(
-                    "to keep the leader and check with a test write, set DQSHELL_DATABASE to an existing database"
-                )
             leader = next(member for member in plan.before if member.leads)
             may_return = not must_not_lead_again(leader.address, self.target.network)
             checked = quorum_check.with_check(plan, node, may_return=may_return)
@@ -104,6 +98,16 @@ class Operator(Administrator):
     def _wants_test_write(self, plan: Plan, node: Member, no_proof: bool) -> bool:
         lacks_check = node.is_stopped and plan.takes_vote_of(node) and not plan.next_leaders
         return lacks_check and not (no_proof or self.force)
+
+    def _announce_test_write(self) -> None:
+        """Say that there will be one, or why not. The change goes on without it, as it would by hand."""
+        if database := self._known_database():
+            self.explain(f"first, a test write in {database!r} checks that the others can commit")
+            self.conditions.append("the test write succeeds")
+        elif self.policy.database:
+            self.tell(f"{_NOT_CHECKED} the database {self.policy.database!r} is not known to exist")
+        else:
+            self.tell(f"{_NOT_CHECKED} no database is known for a test write")
 
     def _known_database(self) -> str:
         return next(iter(known_databases(self.view, self.target.network, self.policy)), "")
@@ -229,8 +233,8 @@ class Operator(Administrator):
         if database:
             summary.append("A test write comes first.")
         self.approve(plan, question, summary)
-        if database:
-            check_writes_without(node.address, database, self.target, self.console)
+        if database and not check_writes_without(node.address, database, self.target, self.console):
+            self.console.caveat(f"{_NOT_CHECKED} {database!r} stays locked")
 
     def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
         """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""
