@@ -167,7 +167,8 @@ def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
     assert run(cluster, "add", "--yes", "--force", "--id", "77", NOBODY).code == 0
     promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
     assert "--wait 90" in promoted.stderr
-    assert "transfer" not in promoted.stderr
+    early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
+    assert "transfer" not in promoted.stderr + early.stderr
     assert str(MAY_STILL_ARRIVE) == Facts("1.18.2", "restart the leader")
 
 
@@ -178,7 +179,7 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     assert run(cluster, "add", "--yes", "--force", "--id", "77", NOBODY).code == 0
     promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
-    assert (promoted.code, "remove it. While the leader waits" in promoted.stderr) == (5, True)
+    assert (promoted.code, promoted.stderr) == (5, Facts("wrong id", "remove it"))
     early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
     if server_version() == (1, 18, 2):
         assert (early.code, "transfer" in early.stderr) == (124, False)

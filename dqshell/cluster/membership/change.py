@@ -60,7 +60,7 @@ def carry_out(
         begun = clock.monotonic()
         try:
             with under_approval(approval, everyone, listener, policy):
-                result = runner.run(step)
+                result = runner.run(step, is_first=number == 0)
         except (Error, Cancelled) as error:
             _log.info("step %d has failed: %s", number + 1, type(error).__name__)
             if number == 0:
@@ -99,7 +99,7 @@ class _StepRunner:
         self._force = force
         self.is_proven = True
 
-    def run(self, step: AssignStep | AddStep | TransferStep) -> str:
+    def run(self, step: AssignStep | AddStep | TransferStep, is_first: bool = True) -> str:
         """Returns what was done."""
         if isinstance(step, QuorumCheckStep):
             return self._check_quorum(step)
@@ -115,7 +115,7 @@ class _StepRunner:
         target = copy(self._target)
         if isinstance(step, AssignStep) and step.role == VOTER:  # that ends only when the node has caught up
             target.wait = self._policy.restarted.get(step.address, target.wait)
-        MemberChange(step, target, self._listener, check, self._policy.awaited).carry_out()
+        MemberChange(step, target, self._listener, check, self._policy.awaited, is_first=is_first).carry_out()
         return str(step)
 
     def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:

@@ -39,6 +39,8 @@ _log = Logger(__name__)
 
 _WAIT = "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Use --wait 90"
 
+_PROMOTION_WAIT_SECONDS = 90.0  # more than the minute for which a leader waits for a spare
+
 _NO_CONNECTION = "no connection to remote server available"
 
 # libraft's messages if it refuses a change before it writes to the log (raft_strerror). For an unknown node, the
@@ -58,6 +60,7 @@ class MemberChange:
     """One step in progress.
 
     `check` gets the look before each request, and raises Refused if that must not be sent. `awaited`: see Observer.
+    `is_first`: no step came before. Otherwise, the caller lists all steps in an error, so a timeout does not name it.
 
     What is known about the requests so far decides how a failure is reported:
 
@@ -74,7 +77,10 @@ class MemberChange:
         listener: Listener,
         check: Callable[[View], None] | None,
         awaited: Collection[str] = (),
+        *,
+        is_first: bool = True,
     ) -> None:
+        self._is_first = is_first
         self._step = step
         self._target = target
         self._listener = listener
@@ -201,33 +207,32 @@ class MemberChange:
 
     def _timed_out(self, view: View) -> Error:
         assert view.leader is not None
-        leader = view.leader.address
+        after = f"after {self._observer.countdown.elapsed:.0f} s"
+        what = f"not done {after}: {self._step}" if self._is_first else f"a step has timed out {after}"
+        kind = type(self._doubt) if self._doubt else TimedOut
+        return kind(f"{what}; {self._progress()}", advice=self._advice_after_timeout(view.leader.address))
+
+    def _advice_after_timeout(self, leader: str) -> str:
+        if self._may_happen and self._if_it_hangs:
+            return self._if_it_hangs
         if must_not_lead_again(leader, self._target.network):  # a transfer beside a write transaction would crash it
             wait, depose = f"{_WAIT}.", f"restart {leader}"
         else:
             wait = f"{_WAIT}, or transfer the leadership if there is another voter."
             depose = "transfer the leadership to another voter"
-        message = f"not done after {self._observer.countdown.elapsed:.0f} s: {self._step}; {self._progress()}"
-        advice = "Check the nodes before you try again; --wait allows more time."
-        if isinstance(self._step, AssignStep) and self._step.role == VOTER:
-            advice += f" {self._about_the_data()} {wait}"
-        elif isinstance(self._cause, MembershipChanging):
-            advice += f" {wait}"
-        if self._may_happen and self._if_it_hangs:
-            advice = self._if_it_hangs
-        elif self._outdated:
+        if self._outdated:
             nodes = shell_command("dqshell", "nodes")
-            advice = f"If `{nodes}` keeps showing different lists, {depose}. {advice}"
-        if self._doubt:
-            return type(self._doubt)(message, advice=advice)
-        return TimedOut(message, advice=advice)
+            return f"If `{nodes}` keeps showing different lists, {depose}. Then try again."
+        if self._may_happen and isinstance(self._step, AssignStep) and self._step.role == VOTER:
+            longer = max(_PROMOTION_WAIT_SECONDS, 2 * self._target.patience)
+            return f"The node may still be catching up, so try again with --wait {longer:.0f}. {self._about_the_data()}"
+        if isinstance(self._cause, MembershipChanging):
+            return wait
+        return "Check the nodes before you try again; --wait allows more time."
 
     def _about_the_data(self) -> str:
         """Why a node may never get its data."""
-        text = (
-            "The leader must reach the node, and send it all databases. That never works if the node was added with "
-            "another id than it runs with: then remove it."
-        )
+        text = "The leader must be able to reach the node. If it was added with a wrong id, remove it."
         try:
             with self._target.network.connect(self._step.address, 1.0) as connection:
                 may_refuse = identify(connection).may(REFUSES_LARGE_MESSAGES)

@@ -1,0 +1,31 @@
+"""What a promotion waits for, and what it advises if it fails."""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell.driver import VOTER
+from dqshell.errors import NoAnswer
+from tests.cluster.approval.conftest import own_state, simulated
+from tests.cluster.approval.person import answer_yes
+from tests.facts import Facts
+
+__all__ = ["own_state", "simulated"]
+
+ADD = "add F --id ID --role voter"
+
+
+@pytest.mark.parametrize(("line", "letter"), [(ADD, "F"), ("assign D voter", "D")])
+def test_a_timeout_names_the_step_and_the_way_on_once(simulated, monkeypatch, line, letter):
+    def hang(*_):
+        simulated.sim.clock.sleep(15)
+        raise NoAnswer("no answer within 15 s")
+
+    with monkeypatch.context() as patch:
+        patch.setattr("dqshell.driver.Connection.assign", hang)
+        talk = answer_yes(simulated, line)
+    error = talk.said.partition("error: ")[2]
+    assert (talk.code, error) == (5, Facts("try again", "--wait 90"))
+    assert (error.count(f"make <{letter}> a voter"), error.count("--wait")) == (1, 1)
+    assert answer_yes(simulated, f"{line} --wait 90").code == 0
+    assert simulated.state().roles[letter] == VOTER
