@@ -7,6 +7,7 @@ import resource
 import shutil
 import subprocess
 from pathlib import Path
+from threading import Timer
 from typing import TYPE_CHECKING
 
 import pytest
@@ -114,6 +115,35 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
     assert (forced.code, f"notice: forced, although {dead} does not answer" in forced.stderr) == (0, True)
     gone = run(cluster, "remove", "--yes", dead)
     assert (gone.code, gone.stdout) == (0, Facts(f"{dead} is no longer", "member", THREE))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("line", "pauses_after_plan"),
+    [
+        ("assign {3} voter", False),
+        ("add {3} --role voter", False),
+        ("assign {3} voter", True),
+        ("drain {2}", True),
+    ],
+)
+def test_a_busy_node_gets_the_whole_timeout_for_its_promotion(
+    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, line: str, pauses_after_plan: bool
+) -> None:
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=1)
+    resume = Timer(2, cluster.resume, [4])
+
+    def pause(*_: object) -> None:
+        cluster.pause(4)
+        resume.start()
+
+    if pauses_after_plan:
+        monkeypatch.setattr("dqshell.commands.framework.operator.Operator.show_plan", pause)
+    else:
+        pause()
+    done = run(cluster, *line.format(*cluster.addresses).split(), "--yes", "--timeout", "30")
+    resume.join()
+    assert (done.code, roles(cluster)[cluster.addresses[3]]) == (0, "voter"), done
 
 
 def test_the_last_voter_stays(fresh_cluster: ClusterFactory) -> None:

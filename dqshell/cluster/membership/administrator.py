@@ -95,6 +95,13 @@ class Administrator:
         view = self.survey(patient)
         return view, self.known_members()
 
+    def wait_for_answer(self, node: Member) -> tuple[Member, list[Member]]:
+        """Give a node the whole --timeout, if it was silent in the latest look. Returns it, and all members."""
+        if node.silent:
+            self.view = survey(self.target, self.listener, awaited={*self.policy.awaited, node.address})
+        members = self.known_members()
+        return still_present(members, node.id, node.address), members
+
     def wait_while_cut_off(self, voters: Sequence[str], seconds: float) -> None:
         """Look again, for so long, while all of these voters answer, but do not follow the leader.
 

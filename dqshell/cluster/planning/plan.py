@@ -188,6 +188,12 @@ class Plan:
         return list(dict.fromkeys(found))
 
     @property
+    def new_voters(self) -> list[Member]:
+        """The members that get a vote."""
+        promoted = {step.id for step in self.steps if isinstance(step, AssignStep) and step.role == VOTER}
+        return [member for member in self.after if member.id in promoted]
+
+    @property
     def new_roles(self) -> list[tuple[str, int]]:
         """The members that get another role or the leadership, by address, with their roles."""
         roles = [

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from ...driver import VOTER
 from ..status.quorum import Member
-from .plan import AddStep, AssignStep, Members, Plan
+from .plan import AddStep, Members, Plan
 
 
 class _Action(NamedTuple):
@@ -94,9 +94,20 @@ def remedy(plan: Plan) -> str:
     return f"{text[0].upper()}{text[1:]} first."
 
 
+def voters_in_the_way(plan: Plan) -> list[Member]:
+    """The voters that may be gone for good, if their removal would make a refused promotion safe.
+
+    A machine that is switched off is silent. One that was drained is expected back.
+    """
+    absent = [one for one in plan.before if (_is_down(one) or one.silent) and not one.drained]
+    gone = [one for one in absent if one.role == VOTER and one.id != plan.leaves]
+    remaining = [one for one in plan.before if one not in gone]
+    return gone if plan.new_voters and not plan.again(remaining).dangers else []
+
+
 def _voters_that_matter(plan: Plan) -> list[Member]:
     """The members that vote before or during the plan, but for the one that goes down."""
-    promoted = {step.id for step in plan.steps if isinstance(step, AssignStep) and step.role == VOTER}
+    promoted = {one.id for one in plan.new_voters}
     voters = [one for one in plan.before if one.role == VOTER or one.id in promoted]
     return [one for one in voters if one.id != plan.leaves]
 

@@ -19,7 +19,7 @@ def about_absence(node: Node, view: View) -> Finding:
     absent = view.absent([node])
     step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
-        step += f"{_effect_of_removal(view)} If it is gone for good, {_how_to_remove(node, view)}"
+        step += f"{_effect_of_removal(view)} If it is gone for good, {how_to_remove(node, view)}"
     return about(node, f"{node.absence}: {node.error}", step, Fact.ABSENT)
 
 
@@ -33,7 +33,7 @@ def about_lone_voter(node: Node, view: View) -> Finding:
         )
     step = (
         f"{stop}, and move its data aside. It can only come back as a new member.{_effect_of_removal(view)} To remove "
-        f"it, {_how_to_remove(node, view)}"
+        f"it, {how_to_remove(node, view)}"
     )
     text = f"would lead alone after a failover, and lose confirmed writes: {ALONE}"
     return about(node, text, step, Fact.WRONGLY_LISTED)
@@ -74,7 +74,7 @@ def briefly_about(absent: Absent, view: View) -> str:
     return absent.about_those_not_down()
 
 
-def _how_to_remove(node: Node, view: View) -> str:
+def how_to_remove(node: Node, view: View) -> str:
     application = view.application
     if application is not None:
         command = application.remove_command(view.names().get(node.address, ""), node.address, is_lost=True)

@@ -277,6 +277,8 @@ def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member],
             advice="Undrain it on the machine where it was drained, as the same user, and with sudo if the drain had "
             f"it. {_how_to_undrain_by_hand(node, members)}",
         )
+    if operator.dry_run and node.role != VOTER:  # it may get its role back
+        node, members = operator.wait_for_answer(node)
     if not operator.dry_run:
         operator.policy.awaited.add(node.address)
         wait_until_back(operator, node)

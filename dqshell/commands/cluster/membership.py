@@ -68,6 +68,9 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> Result:
 
 
 def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int, no_proof: bool = False) -> Result:
+    is_promotion = new < node.role  # the roles are numbered from the voter down
+    if is_promotion:
+        node, members = operator.wait_for_answer(node)
     plan = plans.assign(members, node, new)
     if not plan.steps:
         return operator.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)

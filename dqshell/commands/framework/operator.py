@@ -21,9 +21,10 @@ from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import known_databases
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
-from ...cluster.planning.remedy import remedy
+from ...cluster.planning.remedy import remedy, voters_in_the_way
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
+from ...cluster.status.absences import how_to_remove
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, Standing
 from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
@@ -140,11 +141,7 @@ class Operator(Administrator):
         if plan.has_check:
             self.conditions.append(CHECK_SUCCEEDS)
         if plan.dangers and not self.force:
-            advice = remedy(plan)
-            if advice and any(member.cut_off for member in plan.before):
-                advice += f" {UNLESS_RESTARTED}"
-            advice = f"{advice} --force does it anyway.".lstrip()
-            raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
+            raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=self._ways_on(plan))
         for member in plan.before:
             self._remark_on(member, plan)
         for danger in plan.dangers:
@@ -152,6 +149,17 @@ class Operator(Administrator):
         self.warn_if_taken_back(plan.new_roles)
         if plan.next_leaders and self.console.can_confirm and not self.dry_run:
             report_choice_of_database(self.view, self.target.network, self.policy, self.console)
+
+    def _ways_on(self, plan: Plan) -> str:
+        """The advice for a dangerous plan. The safe ways come first."""
+        advice = remedy(plan)
+        if advice and any(member.cut_off for member in plan.before):
+            advice += f" {UNLESS_RESTARTED}"
+        removals = [
+            f"If {voter.address} is gone for good, {how_to_remove(self.view.find(voter.address), self.view)}\n"
+            for voter in voters_in_the_way(plan)
+        ]
+        return f"{advice} {''.join(removals)}--force does it anyway.".lstrip()
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         if member.replaced and self.view.find(member.address).would_lead_alone:
@@ -220,6 +228,8 @@ class Operator(Administrator):
 
     def approve(self, plan: Plan, question: str | None, summary: Sequence[str], scope: Scope | None = None) -> Approval:
         """Show the summary, ask the question if there is one, and look again. Raises Refused, NoLeader."""
+        # A node is often silent for a moment while it gets its data.
+        self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
         was_asked = question is not None and self.console.will_ask
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
         self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)

@@ -29,3 +29,19 @@ def test_a_timeout_names_the_step_and_the_way_on_once(simulated, monkeypatch, li
     assert (error.count(f"make <{letter}> a voter"), error.count("--wait")) == (1, 1)
     assert answer_yes(simulated, f"{line} --wait 90").code == 0
     assert simulated.state().roles[letter] == VOTER
+
+
+@pytest.mark.parametrize("line", [ADD, "assign D voter", "drain B"])
+def test_a_dead_voter_is_removed_first_as_the_hint_says(simulated, line):
+    simulated.kill("C")
+    talk = answer_yes(simulated, line)
+    assert (talk.code, talk.said) == (7, Facts("gone for good", "remove <C>", "--force"))
+    assert answer_yes(simulated, "remove C").code == 0
+    assert answer_yes(simulated, line).code == 0
+
+
+def test_no_removal_is_advised_that_would_not_help(simulated):
+    simulated.kill("C")
+    simulated.kill("D")
+    talk = answer_yes(simulated, "assign D voter")
+    assert (talk.code, "remove" in talk.said) == (7, False)
