@@ -110,7 +110,8 @@ def _check_info(node: _Node, directory: DataDirectory, member: StoredMember | No
     if listed and JOIN in directory.foreign:
         finding = Finding(JOIN, "contradiction", "it says that the node has yet to join, but it is a member")
         yield Diagnosis(finding, "The program does not start, or never gets ready.", "Move it out of the directory.")
-    if directory.members and not listed and JOIN not in directory.foreign:
+    knows_members = directory.members and not directory.lost  # an unreadable entry may have added this node
+    if knows_members and not listed and JOIN not in directory.foreign:
         finding = Finding(INFO, "contradiction", f"no member has its ID {node.id}")
         means = "The node never votes or leads: it was removed from the cluster, or the file is wrong."
         yield Diagnosis(finding, means, *_info_remedy(member))

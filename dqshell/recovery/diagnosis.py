@@ -121,18 +121,30 @@ class Diagnostician:
         else:  # recover would refuse
             goal = "save what can be read"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
-        if self._is_needed:
+        if self._is_needed and self._knows_the_voters:
             remedy = (
                 f"Do not start this node, and keep its data: there is no majority without it.{condition} To {goal}:"
             )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
+            opening, last_resort = "Do not start this node. If the others", "they cannot get a leader"
+            if self._is_needed:
+                opening = (
+                    "Do not start this node, and keep its data. Its files do not show whether the cluster works "
+                    "without it. If other nodes"
+                )
+                last_resort = f"there are none, or if {last_resort}"
             remedy = (
-                "Do not start this node. If the others have a leader, remove it from the cluster, move its data "
-                f"aside, and add it as a new one{release}. If they are stopped, start them first. The rest applies "
-                f"only if they cannot get a leader.{condition} To {goal}:"
+                f"{opening} have a leader, remove it from the cluster, move its data aside, and add it as a new "
+                f"one{release}. If they are stopped, start them first. The rest applies only if "
+                f"{last_resort}.{condition} To {goal}:"
             )
         return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
+
+    @property
+    def _knows_the_voters(self) -> bool:
+        """Whether the files show who votes, and which node this is. Unreadable entries may have added members."""
+        return self._member is not None and not (self._directory.lost or self._directory.dropped)
 
     @cached_property
     def _verdict(self) -> str:

@@ -67,6 +67,33 @@ def test_a_damaged_snapshot_is_not_to_be_moved_away_if_the_log_ends_before_it(ho
     assert inspected(home) == (1, Facts("Do not start this node", "Lost: entries 8 to 9"))
 
 
+def test_only_a_whole_log_shows_that_the_node_is_needed_for_a_majority(tmp_path: Path) -> None:
+    home = Home(tmp_path, term=1)
+    home.snapshot(4, members=ONE)
+    segment = home.closed(5, 7, term=3)
+    assert inspected(home) == (1, Facts("no majority without it"))
+    flip(segment, 60)
+    assert "no majority" not in inspected(home)[1]
+
+
+def test_damage_that_hides_the_other_voters_makes_a_recovery_the_last_resort(fresh_cluster) -> None:
+    cluster = fresh_cluster()
+    cluster.stop(1)
+    [segment] = Path(cluster.nodes[0].home).glob("0000000000000002-*")
+    flip(segment, 60)
+    said = " ".join(within("inspect", str(segment.parent)).stdout.split())
+    assert said == Facts("If other nodes have a leader", "remove it", "only if", "dqshell recover")
+    assert "no majority" not in said
+
+
+def test_a_node_is_not_called_removed_if_damage_may_hide_its_addition(home: Home) -> None:
+    (home.path / "info.yaml").write_text("ID: 77\nAddress: n7.invalid:1\nRole: 0\n")
+    segment = home.closed(5, 7)
+    assert "has its ID" in inspected(home)[1]
+    flip(segment, 60)
+    assert "has its ID" not in inspected(home)[1]
+
+
 def test_directories_are_compared_with_the_newest(tmp_path: Path) -> None:
     deposed, newest, behind = homes(tmp_path, "deposed", "newest", "behind")
     deposed.closed(5, 9)
