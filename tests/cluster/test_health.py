@@ -10,7 +10,7 @@ from dqshell.applications import by_name
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.node import View, mistaken
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
-from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.advice.absent import NotAwaited
 from dqshell.driver.transport.dial import NotAccepted, NotConnected
@@ -31,6 +31,17 @@ def test_all_is_well() -> None:
     assert (health.state, health.problems, health.warnings) == ("green", [], [])
     assert (health.leader, health.is_confirmed) == ("n1.invalid:1", True)
     assert str(health) == "green: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure"
+
+
+@pytest.mark.parametrize(("count", "first_id", "warns"), [(1, 1, True), (1, 4711, False), (3, 1, False)])
+def test_a_named_server_that_is_down_matters_only_beside_a_lone_first_node(count, first_id, warns) -> None:
+    cluster = voters(count)
+    cluster.nodes[0].members[0] = ServerInfo(first_id, "n1.invalid:1", VOTER)
+    assert judge(cluster).warnings == []
+    cluster.stranger("n9.invalid:1")
+    cluster.kill(count + 1)
+    health = judge(cluster)
+    assert (health.state, health.warnings) == ("green", [Facts("n9.invalid:1", "lost its data")] if warns else [])
 
 
 def test_a_dead_voter_is_a_problem_and_so_is_a_dead_spare() -> None:

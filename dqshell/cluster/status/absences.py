@@ -9,7 +9,9 @@ from ...applications.facts import Phase
 from ...driver import VOTER
 from ...driver.routing.advice.absent import Absent, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
+from ...driver.routing.cluster_identity import distinctive, keys
 from ...system.shell_command import shell_command
+from ...wording import listed
 from .agreement import about
 from .node import ALONE, Node, View
 
@@ -37,6 +39,19 @@ def about_lone_voter(node: Node, view: View) -> Finding:
     )
     text = f"would lead alone after a failover, and lose confirmed writes: {ALONE}"
     return about(node, text, step, Fact.WRONGLY_LISTED)
+
+
+def about_lone_first_node(view: View) -> Iterator[Finding]:
+    """A first node that has lost its data leads alone. But so does one whose cluster was shrunk on purpose."""
+    leader = view.leader
+    if leader is None or distinctive(keys(leader.members)):
+        return
+    if others := [node.address for node in view.nodes if node.role is None and not node.is_online]:
+        yield Finding(
+            f"{leader.address} lists only itself as a member, and {listed(others)} cannot be asked",
+            f"If the cluster had more members, and nobody has removed them, {leader.address} has probably lost its "
+            "data. In that case, stop it before you start the others.",
+        )
 
 
 def how_a_vote_returns(view: View) -> str:

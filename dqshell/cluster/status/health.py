@@ -16,7 +16,7 @@ from ...driver.routing.advice.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
 from ...system.shell_command import shell_command
 from ...wording import counted
-from .absences import about_absence, about_lone_voter, how_a_vote_returns, how_to_stop
+from .absences import about_absence, about_lone_first_node, about_lone_voter, how_a_vote_returns, how_to_stop
 from .agreement import about, about_several_clusters, contradictions, outdated
 from .health_findings import HealthFindings
 from .node import Node, View
@@ -389,6 +389,7 @@ def _how_to_restart(node: Node, view: View) -> str:
 
 def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
     members = view.members()
+    yield from about_lone_first_node(view)
     yield from _about_the_number_of_voters(members, view)
     yield from _about_failure_domains(view)
     yield from _about_drained_members(view)
