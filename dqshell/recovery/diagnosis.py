@@ -125,19 +125,19 @@ class Diagnostician:
             remedy = (
                 f"Do not start this node, and keep its data: there is no majority without it.{condition} To {goal}:"
             )
+        elif self._is_needed:
+            remedy = (
+                "Do not start this node, and keep its data. Its files do not show whether the cluster works without "
+                "it. If other nodes have a leader, remove it from the cluster, and add a new node. If they are "
+                "stopped, start them first. The rest applies only if there are no others, or if they cannot get a "
+                f"leader.{condition} To {goal}:"
+            )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
-            opening, last_resort = "Do not start this node. If the others", "they cannot get a leader"
-            if self._is_needed:
-                opening = (
-                    "Do not start this node, and keep its data. Its files do not show whether the cluster works "
-                    "without it. If other nodes"
-                )
-                last_resort = f"there are none, or if {last_resort}"
             remedy = (
-                f"{opening} have a leader, remove it from the cluster, move its data aside, and add it as a new "
-                f"one{release}. If they are stopped, start them first. The rest applies only if "
-                f"{last_resort}.{condition} To {goal}:"
+                "Do not start this node. If the others have a leader, remove it from the cluster, move its data "
+                f"aside, and add it as a new one{release}. If they are stopped, start them first. The rest applies "
+                f"only if they cannot get a leader.{condition} To {goal}:"
             )
         return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
 

@@ -21,8 +21,13 @@ def about_absence(node: Node, view: View) -> Finding:
     absent = view.absent([node])
     step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that machine to see why."
     if not (absent.unusable or absent.accepting):
-        step += f"{_effect_of_removal(view)} If it is gone for good, {how_to_remove(node, view)}"
+        step += f" {if_gone_for_good(node, view)}"
     return about(node, f"{node.absence}: {node.error}", step, Fact.ABSENT)
+
+
+def if_gone_for_good(node: Node, view: View, called: str = "it") -> str:
+    """The advice to remove a member, with what else its application then deletes."""
+    return f"{_effect_of_removal(view)} If {called} is gone for good, {_how_to_remove(node, view)}".lstrip()
 
 
 def about_lone_voter(node: Node, view: View) -> Finding:
@@ -35,7 +40,7 @@ def about_lone_voter(node: Node, view: View) -> Finding:
         )
     step = (
         f"{stop}, and move its data aside. It can only come back as a new member.{_effect_of_removal(view)} To remove "
-        f"it, {how_to_remove(node, view)}"
+        f"it, {_how_to_remove(node, view)}"
     )
     text = f"would lead alone after a failover, and lose confirmed writes: {ALONE}"
     return about(node, text, step, Fact.WRONGLY_LISTED)
@@ -49,8 +54,8 @@ def about_lone_first_node(view: View) -> Iterator[Finding]:
     if others := [node.address for node in view.nodes if node.role is None and not node.is_online]:
         yield Finding(
             f"{leader.address} lists only itself as a member, and {listed(others)} cannot be asked",
-            f"If the cluster had more members, and nobody has removed them, {leader.address} has probably lost its "
-            "data. In that case, stop it before you start the others.",
+            f"If the cluster had more members, and was neither shrunk nor recovered, {leader.address} has probably "
+            "lost its data. In that case, stop it before you start the others.",
         )
 
 
@@ -89,7 +94,7 @@ def briefly_about(absent: Absent, view: View) -> str:
     return absent.about_those_not_down()
 
 
-def how_to_remove(node: Node, view: View) -> str:
+def _how_to_remove(node: Node, view: View) -> str:
     application = view.application
     if application is not None:
         command = application.remove_command(view.names().get(node.address, ""), node.address, is_lost=True)

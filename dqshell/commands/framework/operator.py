@@ -24,7 +24,7 @@ from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy, voters_in_the_way
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
-from ...cluster.status.absences import how_to_remove
+from ...cluster.status.absences import if_gone_for_good
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, Standing
 from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
@@ -155,11 +155,9 @@ class Operator(Administrator):
         advice = remedy(plan)
         if advice and any(member.cut_off for member in plan.before):
             advice += f" {UNLESS_RESTARTED}"
-        removals = [
-            f"If {voter.address} is gone for good, {how_to_remove(self.view.find(voter.address), self.view)}\n"
-            for voter in voters_in_the_way(plan)
-        ]
-        return f"{advice} {''.join(removals)}--force does it anyway.".lstrip()
+        gone = [self.view.find(voter.address) for voter in voters_in_the_way(plan)]
+        removals = "".join(f"{if_gone_for_good(node, self.view, node.address)}\n" for node in gone)
+        return f"{advice} {removals}--force does it anyway.".lstrip()
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         if member.replaced and self.view.find(member.address).would_lead_alone:
