@@ -89,7 +89,7 @@ def test_returning_has_long_names_but_not_too_many(session, referee):
     check(session, referee, "DELETE FROM t RETURNING id")
 
 
-@pytest.mark.parametrize("width", [510, 2000])
+@pytest.mark.parametrize("width", [510, pytest.param(2000, marks=pytest.mark.slow)])
 def test_commands_read_as_many_columns_as_sqlite_allows(
     cluster, database, session, referee, width, tmp_path, monkeypatch
 ):
