@@ -24,6 +24,7 @@ from ..sqltext.tokens import tokens
 from ..system.atomic_file import AtomicFile, explained
 from ..system.environment import Writer
 from ..system.interrupts import raise_if_interrupted
+from ..wording import listed
 from .consistent_read import Reader, read_consistently
 from .importing.table import TargetTable, named_columns
 from .lossy_values import lossy_values, report
@@ -43,6 +44,8 @@ _BY_ENDING = {
     "htm": "html",
     "xlsx": "xlsx",
 }
+
+_MAX_NAMED_COLUMNS = 5
 
 OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
 
@@ -105,7 +108,7 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     renderer = open_renderer(settings, write)
     names = whole.names
     if whole.cut and not renderer.keeps_nul:
-        cut = ", ".join(names[place] for place in whole.cut)
+        cut = listed([names[place] for place in whole.cut], _MAX_NAMED_COLUMNS)
         tell(f"texts are cut off at a NUL in {cut}; an export to .sql is exact, and json also has them completely")
         whole.cut = []
     result = whole.run()

@@ -17,6 +17,7 @@ from ...driver.bulk.batch import DEFAULT
 from ...driver.bulk.merge import Merge, incoming_lookalike, incoming_value, note
 from ...errors import DataError, InterfaceError
 from ...render.literals import identifier
+from ...sqltext.chains import joined
 from ...sqltext.quoting import fold, quoted, text_literal
 from ...sqltext.schema import SchemaReader
 from ...sqltext.tokens import tokens
@@ -201,8 +202,8 @@ class Conflicts:
             assignments = ", ".join(f"{quoted(name)} = {value}" for name, value in changes.items())
             update = f"UPDATE{self._or_abort} {table} SET {assignments} WHERE {match}"
             if self._has_triggers:  # they would change something, such as a timestamp, for an unedited record
-                cases = [f"WHEN NOT {is_same(quoted(name), value)} THEN 1" for name, value in changes.items()]
-                update += f" AND CASE {' '.join(cases)} END"  # SQLite limits a chain of ORs
+                unchanged = [is_same(quoted(name), value) for name, value in changes.items()]
+                update += f" AND NOT ({joined(' AND ', unchanged)})"
             yield update
             yield f"{_NEXT_RECORD} WHERE changes()"
         if not changes or self._has_triggers:
