@@ -48,6 +48,7 @@ def test_a_run_samples_and_sums_up(tmp_path, monkeypatch):
         ("and not timing", True, 1, 1),
         ("--cache-clear", True, 0, 3),
         ("--cache-clear", False, 1, 2),
+        (".py -n 3", False, 1, 2),  # no option of the caller gives them more workers
     ],
 )
 def test_only_the_tests_of_timing_get_a_second_try_and_only_in_ci(tmp_path, failing, is_ci, code, runs):
@@ -95,6 +96,19 @@ def test_a_missing_server_fails_ci(tmp_path, chore, code):
     (tmp_path / "dev").write_text(f"#!/bin/sh\n{chore}\n")
     (tmp_path / "dev").chmod(0o755)
     assert subprocess.run(["bash", tmp_path / ".ci/run"], capture_output=True, check=False).returncode == code
+
+
+def test_ci_goes_on_after_a_failed_part_and_can_repeat_it_alone(tmp_path):
+    def calls(command):
+        (tmp_path / "calls").write_text("")
+        done = subprocess.run(command, shell=True, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert (done.returncode, done.stdout.endswith(": .ci/run others\n")) == (1, True), done
+        return set((tmp_path / "calls").read_text().split())
+
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "dev").write_text('#!/bin/sh\necho "$1" >>calls\n[ "$1" != released ]\n')
+    (tmp_path / "dev").chmod(0o755)
+    assert calls(".ci/run") - calls(".ci/run others") == {"test", "try"}
 
 
 def test_ci_and_its_rest_together_run_each_test_once_on_each_server_that_matters(tmp_path):
