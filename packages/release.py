@@ -1,7 +1,8 @@
 """Check the current commit as a release needs it, and leave its packages in dist/ with their checksums.
 
 All checks together take several hours, and need root and a quiet machine. One that fails does not stop the others,
-but then no packages are left. The output of each step is kept in build/release/.
+but then no packages are left. The next run for the same commit keeps the checks that have passed, and goes on with the
+others. build/release/COMMIT/ has the output of each attempt, and lists them all in checks.txt.
 """
 
 # This runs outside .venv, which some checks make anew. So it uses only the standard library.
@@ -18,26 +19,25 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 WORK = Path("build/release")
 DIST = Path("dist")
 
-BUILD = f"./dev packages {WORK}/packages"
-
+# Those that CI never runs go stale unnoticed, so they come first.
 CHECKS = {
-    "ci": ".ci/run",
-    "combinations": ".ci/run --rest",
+    "hosts": "./dev hosts",
+    "applications": 'PATH={folder}:"$PATH" ./dev peers -n 3',
     "manual": "./dev released manual",
     "deb": "./dev deb --test",
-    "applications": 'PATH={folder}:"$PATH" ./dev peers -n 3',
     "insert": "./dev bench --check insert",
     "production": "./dev soak --production",
-    "hosts": "./dev hosts",
-    "released": "./dev released",
     "aftermath": 'DQSHELL_TEST_LAUNCHER="env LD_LIBRARY_PATH={folder}" ./dev soak --aftermath',
+    "released": "./dev released",
+    "combinations": ".ci/run --rest",
+    "ci": ".ci/run",
     "benchmarks": "./dev bench --check",
 }
 
@@ -59,6 +59,34 @@ class Step:
     why_skipped: str = ""
 
 
+class Record:
+    """The attempts at the checks of one commit. A step is known by its command, which has its folder."""
+
+    def __init__(self, commit: str, version: str) -> None:
+        self.folder = WORK / commit
+        self.file = self.folder / "checks.txt"
+        self._passed = self.folder / "passed"
+        if not self.folder.exists():
+            self.folder.mkdir(parents=True)
+            self._passed.touch()
+            self.report(f"dqshell {version}, commit {commit}")
+
+    def report(self, line: str) -> None:
+        print(line, flush=True)
+        with self.file.open("a", encoding="utf-8") as file:
+            print(line, file=file)
+
+    def next_attempt(self, step: Step) -> int:
+        return len(list(self.folder.glob(f"{step.name}.*.log"))) + 1
+
+    def has_passed(self, step: Step) -> bool:
+        return step.command in self._passed.read_text("utf-8").splitlines()
+
+    def keep(self, step: Step) -> None:
+        with self._passed.open("a", encoding="utf-8") as file:
+            print(step.command, file=file)
+
+
 def read_arguments() -> argparse.Namespace:
     listing = "\n".join(f"  {name:14}{command.format(folder='FOLDER')}" for name, command in CHECKS.items())
     parser = argparse.ArgumentParser(
@@ -67,15 +95,18 @@ def read_arguments() -> argparse.Namespace:
         epilog=f"checks:\n{listing}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument(
-        "--skip", nargs="+", action="extend", default=[], choices=CHECKS, metavar="CHECK", help="leave these out"
-    )
+    for option, effect in ("--only", "run these now, and the others later"), ("--skip", "release without these"):
+        parser.add_argument(
+            option, nargs="+", action="extend", default=[], choices=CHECKS, metavar="CHECK", help=effect
+        )
     for name, need in NEEDS.items():
         parser.add_argument(
             f"--{name}", nargs="+", action="extend", default=[], type=Path, metavar="FOLDER", help=f"each has {need}"
         )
     arguments = parser.parse_args()
     for name, files in _WANTED_FILES.items():
+        if name in arguments.only and not getattr(arguments, name):
+            parser.error(f"the check {name} needs --{name}")
         for folder in getattr(arguments, name):
             if not any((folder / file).exists() for file in files):
                 parser.error(f"{folder} has no {' or '.join(files)}")
@@ -84,6 +115,8 @@ def read_arguments() -> argparse.Namespace:
 
 def plan(arguments: argparse.Namespace) -> Iterator[Step]:
     for name, command in CHECKS.items():
+        if arguments.only and name not in arguments.only:
+            continue
         if name in arguments.skip:
             yield Step(name, command, "--skip names it")
         elif name not in NEEDS:
@@ -116,19 +149,15 @@ def announced_version() -> str:
     return version
 
 
-def report(line: str) -> None:
-    print(line, flush=True)
-    with open(WORK / "checks.txt", "a", encoding="utf-8") as file:
-        print(line, file=file)
-
-
-def run(step: Step) -> bool:
+def run(step: Step, record: Record) -> bool:
     """Report how the step ends, and which tests it leaves out. Returns whether it has passed."""
-    log, summary = WORK / f"{step.name}.log", WORK / f"{step.name}.summary"
+    attempt = record.next_attempt(step)
+    log = record.folder / f"{step.name}.{attempt}.log"
+    summary = log.with_suffix(".summary")
     summary.touch()
     variables = {**os.environ, "DQSHELL_TEST_SUMMARY": str(summary.resolve())}
     variables.pop("DQSHELL_TEST_LAUNCHER", None)  # each check chooses its own libdqlite
-    print(f"running {step.name}: {step.command}", flush=True)
+    record.report(f"running {step.name}, attempt {attempt}: {step.command}")  # so that an interrupted one is seen, too
     begun = time.monotonic()
     with log.open("wb") as output:
         done = subprocess.run(
@@ -139,12 +168,32 @@ def run(step: Step) -> bool:
     remarks = _REMARK.findall(summary.read_text("utf-8") + log.read_text("utf-8", errors="replace"))
     has_passed = done.returncode == 0 and not any(remark.startswith("NOT RUN") for remark in remarks)
     if has_passed:
-        report(f"passed  {step.name}, in {seconds:.0f} s")
+        record.report(f"passed  {step.name}, in {seconds:.0f} s")
     else:
-        report(f"FAILED  {step.name}, after {seconds:.0f} s; see {log}")
+        record.report(f"FAILED  {step.name}, after {seconds:.0f} s; see {log}")
     for remark in dict.fromkeys(remarks):
-        report(f"        {remark}")
+        record.report(f"        {remark}")
     return has_passed
+
+
+def run_checks(steps: Iterable[Step], record: Record, commit: str) -> None:
+    """Run those that have not passed yet. Exits if one has failed, and at once if the files have changed."""
+    failed = []
+    for step in steps:
+        if record.has_passed(step):
+            print(f"{step.name} has passed before", flush=True)
+        elif step.why_skipped:
+            record.report(f"SKIPPED {step.name}, because {step.why_skipped}")
+        else:
+            has_passed = run(step, record)
+            if clean_commit() != commit:
+                sys.exit("No release was made, because the commit has changed during the checks.")
+            if has_passed:
+                record.keep(step)
+            else:
+                failed.append(step.name)
+    if failed:
+        sys.exit(f"No release was made, because these checks have failed: {', '.join(failed)}")
 
 
 def write_checksums(folder: Path) -> None:
@@ -154,34 +203,32 @@ def write_checksums(folder: Path) -> None:
 
 
 def main() -> None:
-    steps = list(plan(read_arguments()))
+    arguments = read_arguments()
+    steps = list(plan(arguments))
     os.chdir(Path(__file__).parent.parent)
     commit, version = clean_commit(), announced_version()
     target = DIST / version
     if target.exists():
         sys.exit(f"No release was made, because {target} exists. To make it again, move that folder aside.")
-    shutil.rmtree(WORK, ignore_errors=True)
-    WORK.mkdir(parents=True)
+    record = Record(commit, version)
+    if arguments.only:
+        run_checks(steps, record, commit)
+        print("No release was made yet. To go on with the other checks, leave out --only.")
+        return
 
-    report(f"dqshell {version}, commit {commit}")
-    for step in steps:
-        if step.why_skipped:
-            report(f"SKIPPED {step.name}, because {step.why_skipped}")
     # The packages come first, so that a broken build does not cost hours.
-    if not run(Step("packages", BUILD)):
+    packages = record.folder / "packages"
+    shutil.rmtree(packages, ignore_errors=True)
+    if not run(Step("packages", f"./dev packages {packages}"), record):
         sys.exit("No release was made, because the packages could not be built.")
-    failed = [step.name for step in steps if not step.why_skipped and not run(step)]
-    if failed:
-        sys.exit(f"No release was made, because these checks have failed: {', '.join(failed)}")
-    if clean_commit() != commit:
-        sys.exit("No release was made, because the commit has changed during the checks.")
+    run_checks(steps, record, commit)
 
-    shutil.copy(WORK / "checks.txt", WORK / "packages")
-    write_checksums(WORK / "packages")
+    shutil.copy(record.file, packages)
+    write_checksums(packages)
     DIST.mkdir(exist_ok=True)
-    shutil.move(WORK / "packages", target)
+    shutil.move(packages, target)
     print(f"{target} has these files:", *sorted(file.name for file in target.iterdir()), sep="\n  ")
-    if skipped := [step.name for step in steps if step.why_skipped]:
+    if skipped := [step.name for step in steps if not record.has_passed(step)]:
         print(f"These checks were skipped: {', '.join(skipped)}")
 
 

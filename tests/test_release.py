@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import sys
@@ -9,6 +10,7 @@ import sys
 import pytest
 
 from tests.cli.program import ROOT, surroundings
+from tests.facts import Facts
 
 pytestmark = [pytest.mark.thorough, pytest.mark.skipif(not shutil.which("git"), reason="git is missing")]
 
@@ -63,7 +65,7 @@ def test_a_complete_release_runs_the_named_programs_and_leaves_checksums(clone):
 
 def test_it_names_the_checks_and_tests_that_it_has_skipped(clone):
     done = release(clone, "--skip", "ci", "combinations", hosts='echo "skipped (2): no IPv6" >>"$DQSHELL_TEST_SUMMARY"')
-    assert done.stdout.endswith("skipped: ci, combinations, applications, aftermath\n"), done
+    assert done.stdout.endswith("skipped: applications, aftermath, combinations, ci\n"), done
     assert ".ci/run" not in (clone / "build/calls").read_text()
     record = (clone / "dist/1.2.3/checks.txt").read_text()
     for words in "SKIPPED ci", "SKIPPED aftermath", "passed  hosts", "skipped (2): no IPv6":
@@ -74,8 +76,23 @@ def test_it_names_the_checks_and_tests_that_it_has_skipped(clone):
 def test_a_failure_or_a_change_during_the_checks_leaves_no_packages(clone, hosts):
     done = release(clone, hosts=hosts)
     assert (done.returncode, "No release was made" in done.stderr) == (1, True), done
-    assert "passed  benchmarks" in done.stdout
     assert not (clone / "dist").exists()
+    (clone / "new").unlink(missing_ok=True)
+    assert "running hosts" in release(clone).stdout
+
+
+def test_it_goes_on_with_the_checks_that_have_not_passed_for_this_commit(clone):
+    def running(*options, hosts=""):
+        return re.findall(r"running ([\w-]+)", release(clone, *options, hosts=hosts).stdout)
+
+    assert running("--only", "deb") == ["deb"]
+    shell(clone, COMMIT)
+    assert running("--only", "ci", "deb", "hosts", hosts="exit 1") == ["hosts", "deb", "ci"]
+    assert running("--only", "ci", "hosts") == ["hosts"]
+    assert not (clone / "dist").exists()
+    assert {"hosts", "deb", "ci", "manual"} & set(running()) == {"manual"}
+    record = (clone / "dist/1.2.3/checks.txt").read_text()
+    assert record == Facts("FAILED  hosts", "passed  ci", "hosts, attempt 2", "passed  hosts")
 
 
 @pytest.mark.parametrize(
