@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 
 from ..driver import Session
+from ..driver.quirks.refusals import instead_of_attach
+from ..driver.quirks.releases import CANNOT_DELETE
 from ..driver.sessions.transaction import RUN_AGAIN
 from ..errors import (
     Cancelled,
@@ -19,6 +21,7 @@ from ..errors import (
 )
 from ..output.console import Console
 from ..sqltext.quoting import fold, folded_name
+from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import note
 from ..wording import similar
@@ -35,12 +38,13 @@ _ENFORCED = (
 _NOT_FOR_ANYBODY = (
     "No privilege is missing. dqlite allows nobody to use other files, or to change how a database is stored."
 )
+_NEAR_DATABASE = 'near "database": syntax error'
 # For the habits of other databases, by the server's text in lower case.
 _ADVICE_BY_ERROR = {
     'near "ilike": syntax error': "SQLite has no ILIKE. Its LIKE ignores the case of ASCII letters.",
     'unrecognized token: ":"': "SQLite has no :: for types. Write `CAST(VALUE AS TYPE)`.",
     "no such function: now": "Write datetime('now'), which is in UTC.",
-    'near "database": syntax error': "dqlite cannot drop a database, and creates one with its first CREATE TABLE.",
+    _NEAR_DATABASE: "dqlite creates a database with its first CREATE TABLE.",
     "no such table: information_schema.tables": "Use .tables, or query sqlite_master.",
     "no such table: information_schema.columns": "Use .schema, or query pragma_table_info('TABLE').",
     "not authorized": _NOT_FOR_ANYBODY,
@@ -59,7 +63,7 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
     """
     # The most specific cause goes first.
     advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
-    advice = advice or _habit_advice(error) or _name_advice(error, session, console)
+    advice = advice or _habit_advice(error, session) or _name_advice(error, session, console)
     if advice:
         error = error.amended(advice=advice)
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
@@ -74,8 +78,18 @@ def _dialect_advice(error: Error, script: str) -> str:
     return advice_for(script) or ""
 
 
-def _habit_advice(error: Error) -> str:
-    return _ADVICE_BY_ERROR.get(error.reason.lower(), "") if isinstance(error, DatabaseError) else ""
+def _habit_advice(error: Error, session: Session) -> str:
+    reason = error.reason.lower()
+    if not isinstance(error, DatabaseError) or reason not in _ADVICE_BY_ERROR:
+        return ""
+    advice, verb = _ADVICE_BY_ERROR[reason], Statement(error.statement or "").verb
+    if verb == "ATTACH" and advice == _NOT_FOR_ANYBODY:
+        return f"No privilege is missing: dqlite allows nobody to attach a file. {instead_of_attach()}"
+    if verb == "DROP" and reason == _NEAR_DATABASE:
+        if session.kind.may(CANNOT_DELETE):
+            return "dqlite can drop a database only from 1.18.3 on. Before that, you can only drop its tables."
+        return "Open the database that you want to drop, and run `PRAGMA delete_database` in it."
+    return advice
 
 
 def _name_advice(error: Error, session: Session, console: Console) -> str:

@@ -10,6 +10,7 @@ from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from ...system.log import Logger
+from ...system.shell_command import exact_command
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
 
 _log = Logger(__name__)
@@ -101,7 +102,7 @@ def check_statement(statement: Statement, kind: Releases) -> None:
     elif statement.verb == "ATTACH" and not _attaches_memory(statement) and kind.may(CRASHES_ON_FILES):
         raise _refusal(
             "ATTACH is refused: a write to an attached database fails on this server, or crashes it",
-            "Open the other database in a separate session.",
+            instead_of_attach(),
         )
     elif statement.verb == "VACUUM" and kind.may(CANNOT_SHRINK):
         raise _refusal(
@@ -109,6 +110,11 @@ def check_statement(statement: Statement, kind: Releases) -> None:
             "the cluster",
             "Leave it out: new rows reuse the free pages. VACUUM works on dqlite 1.18.2 and later.",
         )
+
+
+def instead_of_attach() -> str:
+    command = exact_command("dqshell", "--directory", "FILE")
+    return f"Open the other database in a separate session. For a backup or another SQLite file, run `{command}`."
 
 
 def _check_change(statement: Statement, kind: Releases) -> None:

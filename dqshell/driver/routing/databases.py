@@ -1,6 +1,6 @@
 """Find out which databases a cluster has, without creating one or crashing a node.
 
-Servers have no list of databases, and OPEN creates the name that it is given: an empty database that stays forever
+Servers have no list of databases, and OPEN creates the name that it is given: an empty database that stays behind
 (measured on 1.11, 1.18 and 1.18.6). DUMP creates nothing. It is cheap for a name that does not exist, but copies the
 whole database into the server's memory if it does. So we ask a follower, and remember the names that were found.
 

@@ -1,6 +1,6 @@
 """Prevent databases from being created by mistake.
 
-dqlite creates a database when it is opened, and keeps it forever. So if a database does not exist (see `databases`), we
+dqlite creates a database when it is opened, and then keeps it. So if a database does not exist (see `databases`), we
 do not open it before a statement that creates something, and that SQLite on this machine accepts. Until then the
 connection is "bare", and statements are handled like this:
 
