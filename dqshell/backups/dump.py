@@ -305,7 +305,10 @@ class _Copy:
     def _refuse_if_unsafe(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
         if shape.danger:
-            raise self._refusal(shape.danger, f"A backup from the leader is safe. {shape.cure(self._database)}")
+            advice = shape.cure(self._database)
+            if self._options.may_lock:  # otherwise, a copy of only the leader is of no use
+                advice = f"A backup from the leader is safe. {advice}"
+            raise self._refusal(shape.danger, advice)
 
     def _refusal(self, reason: str, advice: str, kind: type[NotSafe] = NotSafe) -> NotSafe:
         return kind(

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, contextmanager
 from functools import partial
 from itertools import chain
 
 import click
 
+from ...backups.compressed import is_sqlite_file
 from ...backups.dump import CopyOptions
 from ...cluster.status.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, Compared
-from ...errors import ExitCode, InterfaceError
+from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...history.lines import lines_of
 from ...history.log import caveats_about
 from ...recovery.data_places import find_data
@@ -27,7 +28,36 @@ from ..framework.parsing import DIRECTORY, Command, Kind
 _MAX_SHOWN_ROWS_PER_NODE = 10
 
 
-@click.command(cls=Command)
+def _about_backups(words: Sequence[str]) -> str:
+    """Advice if one of the user's words names a backup; otherwise ""."""
+    backup = next(filter(is_sqlite_file, words), None)
+    if backup is None:
+        return ""
+    dump = shell_command("dqshell", "--directory", backup, "-e", ".dump")
+    return f"Only nodes can be compared. This prints a backup as SQL, which diff can compare with a .dump:\n  {dump}"
+
+
+@contextmanager
+def _explaining_backups(words: Sequence[str], kind: type[Error]) -> Iterator[None]:
+    """Give an error of this kind the advice about backups, if that applies."""
+    try:
+        yield
+    except kind as error:
+        if advice := _about_backups(words):
+            raise error.amended(advice=advice) from None
+        raise
+
+
+class _Compare(Command):
+    """It explains `compare DATABASE BACKUP`, which has a word too many."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        # Only files with a suffix count here, because `dump` leaves a file with the name of the database.
+        with _explaining_backups([word for word in args if "." in word], InterfaceError):
+            return super().parse_args(ctx, args)
+
+
+@click.command(cls=_Compare)
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @click.option(
     "--directory",
@@ -61,7 +91,7 @@ def compare(
     after another. The leader is asked once for each of them, and more often if something seems to differ.
     """
     console = call.console
-    with find_data(directory) as places:  # none without --directory
+    with _explaining_backups(directory, Error), find_data(directory) as places:  # none without --directory
         if len(places) == 1:
             raise InterfaceError(
                 f"{directory[0]} is the data of one node", advice="Add another node's data with a second --directory."
@@ -113,8 +143,11 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
             others = comparison.others()
             if not others:
                 console.notice("no other node has data")
+                if advice := _about_backups([name]):
+                    console.notice(advice)
             for address in others:
-                yield comparison.compare(address)
+                with _explaining_backups([name], ProgrammingError):  # there is no such database
+                    yield comparison.compare(address)
 
 
 def _row(result: Compared) -> tuple[str | int | list[str] | None, ...]:

@@ -111,7 +111,7 @@ class Shape(NamedTuple):
             return "it has auto_vacuum, so any transaction may have made it smaller"
         if self.is_large or self.was_never_vacuumed:
             return ""
-        return "dqshell cannot tell a VACUUM from a change of its schema, such as LXD 6 makes at each start"
+        return "dqshell cannot tell an ALTER or DROP from a VACUUM"
 
     def curing_command(self, database: str) -> str:
         """The shell command that makes DUMP safe."""
@@ -120,11 +120,8 @@ class Shape(NamedTuple):
 
     def cure(self, database: str) -> str:
         """The advice that makes DUMP safe."""
-        effect = "makes copies safe until the next VACUUM"
-        if self.auto_vacuum:
-            effect = f"ends auto_vacuum, and {effect}"
-        command = self.curing_command(database)
+        effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
         return (
-            f"The shell command below {effect}, on each node that has received it. A follower that lags can still "
-            f"crash. {how_to_rule_out_lag()}. The command leaves 4.2 MB of free pages:\n  {command}"
+            f"This shell command {effect} 4.2 MB of free pages, which makes copies safe on each node that has "
+            f"received them:\n  {self.curing_command(database)}"
         )
