@@ -480,6 +480,10 @@ class Console(Listener):
         finally:
             self._assume_yes = before
 
+    def confirm_change(self, question: str, session: Session) -> None:
+        """`confirm` before data are replaced or deleted. It names the cluster, which a variable may have chosen."""
+        self.confirm(f"{_cluster_in_words(session)}: {question}")
+
     def confirm(self, question: str, plan: Sequence[str] = ()) -> None:
         """Ask on a terminal. Raises Refused unless the answer is yes.
 
@@ -583,6 +587,16 @@ class Console(Listener):
 def safe(text: str) -> str:
     """Make a text safe for a terminal, whatever it quotes."""
     return sanitize(text, keep="\n\t")
+
+
+def _cluster_in_words(session: Session) -> str:
+    address = (session.cluster.servers or session.addresses)[0]
+    chosen = GIVEN.values.get("settings")
+    # -s and .connect keep the other settings of a named cluster, but may lead to another one.
+    has_other_servers = GIVEN.values.get("servers") or GIVEN.values.get("connected")
+    if chosen and chosen.name and not has_other_servers:
+        return f"Cluster {chosen.name} at {address}"
+    return f"Cluster at {address}"
 
 
 def _in_words(cell: Cell) -> str | int | float:

@@ -44,11 +44,11 @@ def confirm_for_database(question: str, console: Console, session: Session) -> N
     Other changes of the members do not matter to the data.
     """
     if not console.will_ask:
-        console.confirm(question)
+        console.confirm_change(question, session)
         return
     target = Target.of(session)
     before = look_at_answering(target)
     with noticing_a_rebuild(before, target.network):
-        console.confirm(question)
+        console.confirm_change(question, session)
     if now := look_at_answering(target).members():
         check_same_cluster(before.members(), now)

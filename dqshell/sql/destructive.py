@@ -25,7 +25,8 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
         return
     if statement.deletes_database:
         if statement.verb == "PRAGMA" and not transaction.is_open:
-            console.confirm(f"This deletes the database {session.database!r} with everything in it, permanently")
+            question = f"This deletes the database {session.database!r} with everything in it, permanently"
+            console.confirm_change(question, session)
         return
     if not console.preferences.flag("confirm"):
         return

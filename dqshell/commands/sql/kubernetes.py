@@ -36,14 +36,14 @@ def is_kubernetes(session: Session) -> bool:
         return has_kine(session)
 
 
-def _warn(console: Console, dangers: Sequence[Danger]) -> bool:
+def _warn(console: Console, session: Session, dangers: Sequence[Danger]) -> bool:
     """Warn, and on a terminal ask. Returns whether the user was asked. Raises Refused."""
     for danger in dangers:
         console.tell("warning", danger.what, shown=True)
         console.tell("hint", danger.advice, shown=True)
     asks = bool(dangers) and console.environment.interactive
     if asks:
-        console.confirm("This can break Kubernetes")
+        console.confirm_change("This can break Kubernetes", session)
     return asks
 
 
@@ -52,7 +52,7 @@ def warn_of_import(console: Console, session: Session, table: str, updates: bool
     if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
         from ...kube.guards import LOCKS, REWRITES
 
-        _warn(console, [REWRITES, LOCKS] if updates and fold(table) == "kine" else [LOCKS])
+        _warn(console, session, [REWRITES, LOCKS] if updates and fold(table) == "kine" else [LOCKS])
 
 
 class Guard:
@@ -80,7 +80,7 @@ class Guard:
         holds_lock = statement.takes_write_lock and (locks_in_advance or transaction.is_open or is_in_one_transaction)
         dangers = self._dangers(statement, holds_lock)
         new = [danger for danger in dangers if is_typed or danger.what not in self._warnings_given]
-        asks = _warn(self._console, new)
+        asks = _warn(self._console, session, new)
         self._warnings_given.update(danger.what for danger in new)
         if holds_lock:
             self._has_warned_of_lock = True
