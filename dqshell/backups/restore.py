@@ -169,7 +169,7 @@ class Restore:
         if self.in_batches and self.must_save and not self.no_swap:
             self.no_swap = f"you have chosen --save-first for {self.database}"
 
-    def growth(self) -> Iterator[str]:
+    def growth(self, will: str = "will") -> Iterator[str]:
         """How large a restore in batches leaves the database, and what stays of the old content."""
         if not self.in_batches or not self.replaces or self._auto_vacuum == _AUTO_VACUUM_FULL:
             return
@@ -178,12 +178,12 @@ class Restore:
         after = least if self.no_swap else max(self._size, self._old_size + self.source.size)
         now, where = readable_size(self._size), "in the memory of every node and in later backups"
         if readable_size(after) == now:
-            yield f"{self.database} will keep its size of about {now}, {where}"
+            yield f"{self.database} {will} keep its size of about {now}, {where}"
         else:
             lasting = "It does not shrink by itself"
             if self._plain.kind.may(CANNOT_SHRINK):
                 lasting = "Up to dqlite 1.18.1, nothing makes it smaller again"
-            yield f"{self.database} will grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
+            yield f"{self.database} {will} grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
         rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
         yield f"{rows} stay readable in its free pages, also in backups, until new rows overwrite them"
         if after > least * _NOTABLE_SIZE_RATIO:
@@ -195,15 +195,16 @@ class Restore:
             "and drops it first, so programs find no tables until the end"
         )
 
-    def __str__(self) -> str:
+    def summary(self, will: str = "will") -> str:
+        """What is restored, and what is dropped. A dry run gives "would" as `will`, also for the other messages."""
         tables = [table for table in self.source.tables if not table.is_shadow]
         # The total includes the rows of shadow tables, because those are the rows of a virtual table.
         total = self.loading.filling.total
         content = f"{counted(len(tables), 'table')}, {total} {plural(total, 'row')}"
         manner = "in batches" if self.in_batches else "in one transaction"
-        text = f"{self.source.name} ({content}) will be restored into {self.database}, {manner}"
+        text = f"{self.source.name} ({content}) {will} be restored into {self.database}, {manner}"
         if self.replaces:
-            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _MAX_LISTED_NAMES)}"
+            text += f"; everything in {self.database} {will} be dropped: {listed(self.replaces, _MAX_LISTED_NAMES)}"
         return text
 
     def steps(self) -> Iterator[str]:
@@ -219,7 +220,7 @@ class Restore:
         yield "load the tables in batches, under other names"
         yield "swap the tables in one transaction"
 
-    def warnings(self) -> Iterator[str]:
+    def warnings(self, will: str = "will") -> Iterator[str]:
         """What the user risks with it."""
         if self.contents.harmful:
             yield (
@@ -235,15 +236,18 @@ class Restore:
             )
         if self.no_swap:
             fate = "saved to a file, and dropped first" if self.must_save else "dropped first"
-            yield f"{self.no_swap}. So its old content is {fate}. Programs will find no tables until the end"
+            yield f"{self.no_swap}. So its old content {will} be {fate}. Programs {will} find no tables until the end"
         if warning := self._plain.load.take_warning(self.source.size):
             yield warning
 
-    def notices(self) -> Iterator[str]:
+    def notices(self, will: str = "will") -> Iterator[str]:
         """What else happens, and in what the database will differ from the file. Raises Error."""
         yield from self.source.unchecked
         if self.unfinished:
-            yield f"{self.database} has an unfinished restore, whose tables are dropped. If it still runs, it will fail"
+            yield (
+                f"{self.database} has an unfinished restore, whose tables {will} be dropped. If it still runs, it "
+                f"{will} fail"
+            )
         yield from _conversions(self.contents, self.database, self._encoding)
         yield from self._left_out()
 

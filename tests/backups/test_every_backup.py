@@ -166,7 +166,7 @@ def test_a_large_backup_goes_over_the_schema_that_a_program_has_just_made(node: 
     assert dqshell(node, "restore", "--force", "a.db", "library").code == 7
     assert fetch(node, "library", "SELECT n FROM version") == [(1,)]
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
-    assert (done.code, done.stderr) == (0, Facts("keeps its old content until the end")), done
+    assert (done.code, done.stderr) == (0, Facts("will keep its old content until the end")), done
     assert fetch(node, "library", "SELECT n, count(*), sum(length(a)) FROM version, t") == [(7, 20, 18_000_000)]
     assert tables(node, "library") == ["version", "t"]
 

@@ -185,7 +185,7 @@ def test_a_backup_is_restored_under_another_name(servers: str, database: str, tm
     assert within("-s", servers, "backup", database, path).code == 0
     again = f"{database}-again"
     done = within("-s", servers, "restore", "--dry-run", path, again)
-    assert done.stdout == f"{path} (1 table, 10 rows) will be restored into {again}, in one transaction\n"
+    assert done.stdout == f"{path} (1 table, 10 rows) would be restored into {again}, in one transaction\n"
     assert within("-s", servers, again, "SELECT * FROM t").code == 1
     done = within("-s", servers, "restore", path, again)
     assert done.code == 0, done

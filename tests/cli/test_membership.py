@@ -236,7 +236,7 @@ def test_mistakes_are_bad_usage(words: list[str], message: str, cluster: Sandbox
 
 def test_a_weight_is_set_and_told(cluster: Sandbox) -> None:
     node = cluster.addresses[1]
-    assert run(cluster, "plan", "weight", node, "7").stdout == f"the weight of {node} changes from 0 to 7\n"
+    assert run(cluster, "plan", "weight", node, "7").stdout == f"the weight of {node} would change from 0 to 7\n"
     assert run(cluster, "weight", node, "7").stdout == f"{node} has the weight 7; it was 0\n"
     assert run(cluster, "weight", node, "7").stdout == f"{node} already has the weight 7\n"
     assert run(cluster, "describe", node).stdout == f"{node}|2|7\n"

@@ -137,8 +137,8 @@ class TableRestore(restore.Restore):
             return error.message
         return ""
 
-    def __str__(self) -> str:
-        return f"{self.row_counts()} will be restored from {self.source.name} into {self.database}"
+    def summary(self, will: str = "will") -> str:
+        return f"{self.row_counts()} {will} be restored from {self.source.name} into {self.database}"
 
     def row_counts(self) -> str:
         return listed([f"{named(table.name)} ({_before_and_after(table)})" for table in self.chosen])
@@ -149,8 +149,8 @@ class TableRestore(restore.Restore):
         else:
             yield "replace the rows in one transaction"
 
-    def warnings(self) -> Iterator[str]:
-        yield from super().warnings()
+    def warnings(self, will: str = "will") -> Iterator[str]:
+        yield from super().warnings(will)
         yield from self._application.warnings(self._names)
 
     def _smaller_way(self, size: int) -> Iterator[str]:

@@ -65,7 +65,10 @@ class TransferPlan:
         return self.leader is self.next_leader
 
     def __str__(self) -> str:
-        text = f"leadership moves from {self.leader.address} to {self.next_leader.address}"
+        return self.in_words("moves")
+
+    def in_words(self, verb: str) -> str:
+        text = f"leadership {verb} from {self.leader.address} to {self.next_leader.address}"
         if self.objection:
             return f"{text}, which {self.objection}"
         return text

@@ -133,14 +133,15 @@ def _needs_restart(node: Node) -> Refused:
     )
 
 
-def consequence(leader: str, network: Network) -> str:
+def consequence(leader: str, network: Network, is_dry_run: bool = False) -> str:
     """What it means for transactions if the node at `leader` loses the leadership."""
+    stay, are = ("would stay", "would be") if is_dry_run else ("stay", "are")
     if must_not_lead_again(leader, network):
         return (
-            f"transactions that are open on {leader} stay open (dqlite 1.18.2). If a write transaction stays on that "
+            f"transactions that are open on {leader} {stay} open (dqlite 1.18.2). If a write transaction stays on that "
             "node, restart it before it leads again"
         )
-    return f"transactions that are open on {leader} are rolled back"
+    return f"transactions that are open on {leader} {are} rolled back"
 
 
 def consequences(leaders: Sequence[str], network: Network) -> str:

@@ -88,7 +88,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
             operator.conditions.append("the other members stay in service")
         foreseen = _drain_result(operator, node, [*marking, *plan.steps], members, planned, is_proven=False)
         if strict and not node.answers:
-            return foreseen.real_run_would(f"be refused, because {node.absence}")
+            return foreseen.real_run_is_refused(node.absence)
         return foreseen
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online

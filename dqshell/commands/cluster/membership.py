@@ -240,7 +240,7 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> Result:
     if found.weight == number and not found.restart_reason:
         text, steps = f"{found.address} already has the weight {number}", []
     elif dry_run:
-        text = f"the weight of {found.address} changes from {found.weight} to {number}"
+        text = f"the weight of {found.address} would change from {found.weight} to {number}"
     else:
         with call.target.network.connect(found.address) as connection:
             connection.weight(number)

@@ -58,7 +58,8 @@ def transfer(
     if plan.is_done:
         return result(f"{chosen} leads already", steps=[], after=before)
     operator.warn_if_taken_back([(chosen, VOTER)])
-    text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
+    move = plan.in_words("would move" if operator.dry_run else "moves")
+    text = f"{move}; {moving.consequence(plan.leader.address, target.network, operator.dry_run)}"
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
     risk = moving.risk_to_quorum(Plan(before, [step]), target.network)
     if operator.dry_run:

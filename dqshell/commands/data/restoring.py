@@ -50,7 +50,7 @@ def restore_file(call: Call, file: str, database: str, force: bool, dry_run: boo
         plan = restore.plan(session, source, force, is_backup, console.progress)
         if save_first:
             plan.save_first()
-        _announce(console, plan, database)
+        _announce(console, plan, database, dry_run)
         members.warn_of_restart()
         if dry_run:
             return _dry_run(console, session, plan, file)
@@ -77,7 +77,7 @@ def restore_tables(call: Call, file: str, database: str, tables: Sequence[str], 
         plan = TableRestore(session, source, tables, force, is_backup, console.progress)
         if is_new := session.is_new():  # otherwise, a mistyped name would look just like a dropped table
             console.warning(f"there is no database {database!r}, so this creates it. {call.which_databases(database)}")
-        _announce(console, plan, "each chosen table")
+        _announce(console, plan, "each chosen table", dry_run)
         if dry_run:
             return _dry_run(console, session, plan, file)
         _confirm(console, session, plan, is_backup, may_be_mistyped=is_new)
@@ -95,14 +95,15 @@ def _is_backup(source: SqliteFile, file: str) -> bool:
     return source.is_piped or backup.has_manifest(file)
 
 
-def _announce(console: Console, plan: restore.Restore, replaced: str) -> None:
-    for warning in plan.warnings():
+def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: bool) -> None:
+    will = "would" if dry_run else "will"
+    for warning in plan.warnings(will):
         console.warning(warning)
-    for notice in plan.notices():
+    for notice in plan.notices(will):
         console.caveat(notice)
     if plan.in_batches and plan.replaces and not plan.no_swap:
-        console.notice(f"{replaced} keeps its old content until the end, and then loses all that programs wrote")
-    for notice in plan.growth():
+        console.notice(f"{replaced} {will} keep its old content until the end, and then lose all that programs wrote")
+    for notice in plan.growth(will):
         console.notice(notice)
 
 
@@ -112,7 +113,7 @@ def _confirm(
     # The values in a backup were in a cluster before; those of another file may be a new danger.
     is_doubtful = may_be_mistyped or (plan.contents.harmful and not is_backup)
     if plan.replaces or (is_doubtful and console.can_confirm):
-        confirm_for_database(str(plan), console, session)
+        confirm_for_database(plan.summary(), console, session)
 
 
 def _report_changed_values(console: Console, plan: restore.Restore) -> ExitCode:
@@ -161,7 +162,7 @@ def clean_up(call: Call, database: str, dry_run: bool) -> Result:
             restore.clean_up(session, markers)
     text = f"{database} has no tables of an unfinished restore to drop"
     if markers:
-        verb = "will be" if dry_run else "were"
+        verb = "would be" if dry_run else "were"
         text = f"the tables of {counted(len(markers), 'unfinished restore')} {verb} dropped from {database}"
     return Result.change(
         text,
@@ -243,7 +244,7 @@ def _warn_of_kubernetes(console: Console, session: Session) -> None:
 
 
 def _dry_run(console: Console, session: Session, plan: restore.Restore, file: str) -> Result:
-    result = _result(str(plan), plan, file, dry_run=True)
+    result = _result(plan.summary("would"), plan, file, dry_run=True)
     if unchecked := plan.try_out():
         console.notice(f"did not check that the server accepts {unchecked}")
         result = result.real_run_would("go ahead if the server accepts them")

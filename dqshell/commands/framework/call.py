@@ -121,7 +121,7 @@ class Call:
             has_cluster = "chosen" in vars(self)  # `recover` needs none
             is_read_only = self.readonly if has_cluster else self._given_readonly().flag("read_only")
             if is_read_only:
-                result = result.real_run_would("be refused, because this session is read-only")
+                result = result.real_run_is_refused("this session is read-only")
         result.show(self.console, self.has_format)
 
     def tell(self, line: str, wraps: bool = False) -> None:

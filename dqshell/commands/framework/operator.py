@@ -128,7 +128,7 @@ class Operator(Administrator):
             self.explain(line)
         if not self.console.on_terminal:
             for leader in plan.former_leaders:
-                self.explain(consequence(leader, self.target.network))
+                self.explain(consequence(leader, self.target.network, self.dry_run))
         elif plan.former_leaders:
             self.explain(consequences(plan.former_leaders, self.target.network))
         if self.dry_run:  # otherwise, the summary has them

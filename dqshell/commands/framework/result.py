@@ -21,6 +21,7 @@ class Result(NamedTuple):
     text     the lines that are shown without -f; None if the rows are shown then, too
     wraps    the text consists of sentences, which are fitted to a terminal
     would    only of a dry run: what a real run would do, such as "go ahead"
+    warns    `would` is a refusal that no other message has told
     """
 
     rows: Sequence[Row]
@@ -29,6 +30,7 @@ class Result(NamedTuple):
     wraps: bool = False
     exit_code: ExitCode = ExitCode.OK
     would: str = ""
+    warns: bool = False
 
     @classmethod
     def table(
@@ -57,8 +59,12 @@ class Result(NamedTuple):
         return result.real_run_would("go ahead" if steps else "have nothing to do")
 
     def real_run_would(self, outcome: str) -> Result:
-        """Give a dry run another answer, such as "be refused", or "go ahead if the quorum check succeeds"."""
+        """Give a dry run another answer, such as "go ahead if the quorum check succeeds"."""
         return self._replace(would=outcome)
+
+    def real_run_is_refused(self, reason: str) -> Result:
+        """Give a dry run a refusal as its answer, which a script gets, too."""
+        return self._replace(would=f"be refused, because {reason}", warns=True)
 
     def with_exit_code(self, code: ExitCode) -> Result:
         return self._replace(exit_code=code)
@@ -81,13 +87,18 @@ class Result(NamedTuple):
             for line in self.text:
                 write(line)
         if self.would:
-            conclude_dry_run(console, self.would)
+            conclude_dry_run(console, self.would, self.warns)
 
 
-def conclude_dry_run(console: Console, would: str) -> None:
-    """Give the answer of a dry run. A script gets it only with -v, because it may take any message for a failure."""
+def conclude_dry_run(console: Console, would: str, warns: bool = False) -> None:
+    """Give the answer of a dry run.
+
+    Unless it `warns`, a script gets it only with -v, because it may take any message for a failure.
+    """
     answer = f"Nothing was changed. A real run would {would}."
     if console.environment.stdout_is_terminal or console.environment.stderr_is_terminal:
         console.narrate(answer, is_needed=True)
+    elif warns:
+        console.caveat(answer)
     else:
         console.detail(answer)

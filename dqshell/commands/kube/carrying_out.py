@@ -101,7 +101,8 @@ def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     if any(step.action is Action.RETAIN for step in plan.steps):
         call.tell("Retain keeps Kubernetes from erasing the data of a volume without a claim.", wraps=True)
     if plan.steps:
-        call.tell("This bypasses Kubernetes' admission, validation and finalizers.", wraps=True)
+        bypasses = "would bypass" if is_dry else "bypasses"
+        call.tell(f"This {bypasses} Kubernetes' admission, validation and finalizers.", wraps=True)
 
 
 def _question(plan: plans.WritePlan) -> str:
