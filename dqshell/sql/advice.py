@@ -82,14 +82,14 @@ def _habit_advice(error: Error, session: Session) -> str:
     reason = error.reason.lower()
     if not isinstance(error, DatabaseError) or reason not in _ADVICE_BY_ERROR:
         return ""
-    advice, verb = _ADVICE_BY_ERROR[reason], Statement(error.statement or "").verb
-    if verb == "ATTACH" and advice == _NOT_FOR_ANYBODY:
+    verb = Statement(error.statement or "").verb
+    if verb == "ATTACH" and reason == "not authorized":
         return f"No privilege is missing: dqlite allows nobody to attach a file. {instead_of_attach()}"
     if verb == "DROP" and reason == _NEAR_DATABASE:
         if session.kind.may(CANNOT_DELETE):
             return "dqlite can drop a database only from 1.18.3 on. Before that, you can only drop its tables."
         return "Open the database that you want to drop, and run `PRAGMA delete_database` in it."
-    return advice
+    return _ADVICE_BY_ERROR[reason]
 
 
 def _name_advice(error: Error, session: Session, console: Console) -> str:
