@@ -122,6 +122,6 @@ class Shape(NamedTuple):
         """The advice that makes DUMP safe."""
         effect = "ends auto_vacuum, and adds" if self.auto_vacuum else "adds"
         return (
-            f"This shell command {effect} 4.2 MB of free pages, which makes copies safe on each node that has "
-            f"received them:\n  {self.curing_command(database)}"
+            f"This shell command {effect} 4.2 MB of free pages, which makes copies safe. Only a follower that lags, "
+            f"and has not received them, can still crash:\n  {self.curing_command(database)}"
         )
