@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
 _SIZE_UNITS = (("GB", 1000**3), ("MB", 1000**2), ("KB", 1000))
@@ -44,6 +45,16 @@ def similar(word: str, known: Iterable[str], most: int = 1, similarity: float = 
     from difflib import get_close_matches  # only a mistake needs it
 
     return get_close_matches(word, known, most, similarity)
+
+
+def mistyped(word: str, known: Iterable[str]) -> list[str]:
+    """Like `similar`, if letters are swapped, or one is wrong, missing or surplus.
+
+    A word that differs more may mean the opposite, as --unsafe and --safe do.
+    """
+    letters = Counter(word)
+    near = [name for name in known if (letters - Counter(name)).total() <= 1 and (Counter(name) - letters).total() <= 1]
+    return similar(word, near, most=3, similarity=0.75)
 
 
 def did_you_mean(names: Sequence[str]) -> str:

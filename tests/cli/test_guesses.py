@@ -74,6 +74,49 @@ def test_no_line_is_named_that_would_do_something_else(guess):
     assert (done.code, "Type:" in done.stderr) == (2, False)
 
 
+@pytest.mark.parametrize(
+    "guess",
+    [
+        # A node is not a server, and the next leader is not the node to take out.
+        "rolling-restart --host a.invalid:9001",
+        "transfer --host a.invalid:9001",
+        "add a.invalid --port 9001",
+        "drain --to a.invalid:9001",
+        "leader a.invalid:9001",
+        # A place to write is not one to read or to run.
+        "shop .schema --file mig.sql",
+        "backup shop copy.db .",
+        "archive node1 --dir copies",
+        "shop dump mig.sql",
+        "dump --leader shop --file mig.sql",
+        # These only look like one of ours.
+        "kube delete pvc data --keep-volumes",
+        "archive node1 copies --without-keys",
+        "shop --safe",
+        "revert copy.db shop",
+        "maintenance off",
+        "kube delete pod web -A",
+        # No statement is dropped, and no other word becomes a statement, a database or a node.
+        "shop --password 'SELECT 1'",
+        "shop -p secret 'SELECT 1'",
+        "rollback mig.sql",
+        "drop tables",
+        "cluster restore mig.sql",
+    ],
+)
+def test_a_doubtful_guess_is_left_out(guess, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "mig.sql").touch()
+    done = within(*shlex.split(guess))
+    assert (done.code, "Type:" in done.stderr, "Did you mean" in done.stderr) == (2, False, False)
+
+
+@pytest.mark.parametrize("word", [".move", ".rename", ".revoke", ".reset"])
+def test_another_word_is_not_taken_for_a_dangerous_dot_command(word):
+    hint = within("-s", NOBODY, "shop", word).stderr.split("hint: ")[1]
+    assert (".remove" in hint, ".restore" in hint) == (False, False)
+
+
 def test_the_line_for_a_snapshot_names_the_only_known_database(run, database, tmp_path):
     assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
     assert run("snapshot save x.db").stderr.endswith(f"hint: Type: dqshell backup {database} x.db\n")

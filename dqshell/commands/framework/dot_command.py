@@ -22,7 +22,7 @@ from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
 from ...system.progress import ignore
 from ...system.shell_command import shell_command
-from ...wording import similar
+from ...wording import mistyped
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import VERBS, dot_option
 from .parsing import PathKind, Values, given_options, long
@@ -250,7 +250,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     if not found and name.upper() in VERBS:
         advice = f"{name.upper()} is SQL. Type it without the dot, and end it with a semicolon."
         raise InterfaceError(f".{name} is not a command", advice=advice)
-    near = found or similar(name, commands, most=3)
+    near = found or mistyped(name, commands)
     hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
     what = "is short for several commands" if found else "is not a command"
     raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists the commands.")

@@ -151,7 +151,7 @@ def _read_certificate(text: str) -> str:
 def _read_mode(text: str) -> str:
     """Check the value of -f, which psql uses for a script. Raises ValueError."""
     if text.endswith(".sql"):
-        raise ValueError("a format", f"Use `{shell_command('--read', text)}`.")
+        raise ValueError("a format", f"To run a script, use `{shell_command('--read', text)}`.")
     return text
 
 

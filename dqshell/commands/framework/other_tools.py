@@ -10,6 +10,7 @@ import re
 from collections.abc import Container, Sequence
 from itertools import pairwise
 
+from ...wording import mistyped
 from .catalog import COMMANDS
 from .options import is_address, is_to_be_run
 from .unknown_words import FOREIGN_COMMANDS, probable_command
@@ -78,9 +79,13 @@ def our_command(words: Sequence[str]) -> list[str]:
         topic = probable_command(rest[0]).partition(" ")[0]
         return [topic, "--help"] if topic in COMMANDS else ["--help"]
     if first in _SUBJECTS:  # member remove 2; cluster list
+        if rest[0] == "restore":  # it may mean a node or a backup
+            return []
         return rest if rest[0] in COMMANDS else our_command(rest)
     if first in _VERIFIES and os.path.isfile(rest[-1]):
-        return [] if rest[-1].endswith(".sql") else ["backup", "--verify", rest[-1]]
+        from ...backups.compressed import is_sqlite_file
+
+        return ["backup", "--verify", rest[-1]] if is_sqlite_file(rest[-1]) else []
     return _as_sql(*words) or _as_command(*words)
 
 
@@ -112,11 +117,11 @@ def _as_command(first: str, second: str, *rest: str) -> list[str]:
             return [shown, *rest]
         return ["kube", "get", second, *rest] if first == "get" else []
     if meant := probable_command(first):
-        is_mistyped = first not in FOREIGN_COMMANDS
+        is_mistyped = first not in FOREIGN_COMMANDS and bool(mistyped(first.lower(), [meant]))
         # Other tools have other arguments, except for a node, as in `cordon 2`.
-        has_same_arguments = is_mistyped or meant in ("drain", "transfer", "undrain")
-        return [*meant.split(), second, *rest] if has_same_arguments else []
-    if second not in COMMANDS:
+        names_node = meant in ("drain", "transfer", "undrain") and second not in ("on", "off")
+        return [*meant.split(), second, *rest] if is_mistyped or names_node else []
+    if second not in COMMANDS or second == "dump":  # the dump of other tools writes SQL
         return []
     kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
     if "DATABASE" in kinds:  # shop backup copy.db
@@ -131,6 +136,10 @@ def our_phrase(words: Sequence[str]) -> list[str]:
         if ours := _PHRASES.get(" ".join(words[:length])):
             before, star, behind = ours.partition("*")
             arguments = () if ours.endswith("--help") else words[length:]
+            if ours.startswith("undrain") and any(map(os.path.isfile, arguments)):  # cluster restore copy.db
+                return []
+            if ours.startswith("assign"):
+                arguments = arguments or ["NODE"]
             if star or not arguments:
                 return [*before.split(), *arguments, *behind.split()]
     return []

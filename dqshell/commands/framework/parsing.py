@@ -12,7 +12,7 @@ import click
 
 from ...errors import Cancelled, Error, InterfaceError
 from ...system.shell_command import GIVEN, shell_command
-from ...wording import did_you_mean, similar
+from ...wording import did_you_mean, mistyped
 from .result import Result
 
 if TYPE_CHECKING:
@@ -132,10 +132,8 @@ class Command(click.Command):
 
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         known = [flag for option in self.options for flag in option.opts]
-        # --no-headers looks much like --headers, but means the opposite.
-        alike = [name for name in known if name.startswith("--no-") == flag.startswith("--no-")]
-        near = similar(flag, alike, most=3, similarity=0.75)
-        if not near and len(flag) > 2:  # it may be an abbreviation
+        near = mistyped(flag, known)
+        if not near and len(flag) > 2 and flag != "--dir":  # an abbreviation, but --dir may name a place to write
             near = [name for name in known if name.startswith(flag)]
         if flag in ("-s", "--servers") and "--cluster" in known:
             advice = f"This command reads a node's files, not a server. `{command} --help` explains it."

@@ -1,9 +1,8 @@
 """Suggest a corrected command line after a usage error, from the options and arguments that the command declares.
 
-Other tools have other syntax for the same things: `--json`, `-o json`, `--endpoints A`, a table as a last argument. The
-value tells which of our options it belongs to. A repair is offered only if the command accepts it. People may run it
-without reading it, so it never turns a file to write into one to run, a file to read into one to replace, or a node
-into a server.
+Other tools have other syntax for the same things: `--json`, `-o json`, `--endpoints A`. A repair is offered only if the
+command accepts it. People may run it without reading it, so it never turns a file to write into one to run, a file to
+read into one to replace, or a node into a server.
 """
 
 from __future__ import annotations
@@ -20,10 +19,10 @@ from ...output.report import shortened
 from ...render.settings import MODE_NAMES
 from ...system.shell_command import GIVEN, exact_command, shell_command
 from .catalog import COMMANDS, split, take_word
-from .options import is_address, is_to_be_run, sql_options
+from .options import VERBS, is_address, is_to_be_run, sql_options
 from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers
 from .parsing import Command, options_of, peek, takes_value
-from .unknown_words import FOREIGN_COMMANDS, probable_command
+from .unknown_words import FOREIGN_COMMANDS, is_no_sql, probable_command
 
 _MAX_REPAIRED_MISTAKES = 6
 _NO_GUESS = "`dqshell --help` lists all commands."
@@ -31,7 +30,7 @@ _NO_GUESS = "`dqshell --help` lists all commands."
 # What other tools call an option, by our name for it.
 _ALIASES = {
     "read": ("file", "from", "input", "i", "script", "source"),
-    "output": ("file", "o", "out", "outfile", "output", "to", "dir", "result-file"),
+    "output": ("file", "o", "out", "outfile", "output", "to", "result-file"),
     "directory": ("dir", "data-dir", "datadir"),
     "servers": ("addr", "address", "endpoint", "endpoints", "host", "hosts", "server", "url"),
     "table": ("t",),
@@ -45,7 +44,10 @@ _ALIASES = {
 }
 _DATABASE = ("d", "D", "db", "dbname", "database")
 _LOGIN = ("u", "U", "user", "username", "password")  # dqlite has no users
-_NODE = ("address", "candidate", "id", "member", "node", "to")
+_FORMAT = ("fmt", "mode", "o", "out", "output", "output-format", "to", "w", "write-out")
+_NODE = ("address", "id", "member", "node")
+_NEXT_LEADER = ("candidate", "to")
+_WRITE_TO_A_FOLDER = ("archive", "backup", "export")  # for these commands, --dir may be the source or the target
 
 
 def probable_words(typed: Sequence[str]) -> list[str] | None:
@@ -59,9 +61,23 @@ def probable_words(typed: Sequence[str]) -> list[str] | None:
     name, _ = split(typed)
     flags = {flag for option in COMMANDS[name].load().options for flag in option.opts}
     mended = _repaired(with_servers(typed, {"-h", "-H", *flags}))
-    if mended and "--read" in mended and any(word.startswith(".dump") for word in typed):  # pg_dump writes its --file
+    if not mended or mended == list(typed) or _may_mean_something_else(typed, mended):
         return None
-    return None if mended == list(typed) else mended
+    return mended
+
+
+def _may_mean_something_else(typed: Sequence[str], mended: Sequence[str]) -> bool:
+    """Whether a word may have got another role than the user gave it."""
+    name, rest = split(mended)
+    added = set(mended) - set(typed)
+    if name == "sql":
+        if "--read" in added and any(map(is_to_be_run, typed)):  # the file may be meant for the result
+            return True
+        statements = peek(options_of(sql_options), rest).args[1:]
+        return any(is_no_sql(word) for word in statements if not word.startswith("-"))
+    # With -s in place of its --host, a rolling restart would restart all nodes. etcdctl's --endpoints is unambiguous.
+    has_guessed_servers = "-s" in added and not any(word.startswith("--endpoints") for word in typed)
+    return has_guessed_servers and _takes_a_node(COMMANDS[name].load())
 
 
 def mistaken_words(
@@ -81,6 +97,8 @@ def mistaken_words(
         names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
         is_meant_as_sql = not names_command and len(words) == 2  # the server explains one mistyped word better
         return None if is_meant_as_sql else ConfigurationError(message, advice=_NO_GUESS)
+    if first in better and first.upper() in (*VERBS, "SCHEMA"):  # `rollback migration.sql` names no database
+        return ConfigurationError(message, advice=_NO_GUESS)
     options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
         options.remove(word)
@@ -114,7 +132,7 @@ def _repaired(words: list[str], mistakes: int = _MAX_REPAIRED_MISTAKES) -> list[
     typed_name = name.split() if len(rest) < len(words) else []
     # Each guess mends one mistake. If the command still refuses it, there may be another one.
     guesses = [[*typed_name, *guess] for guess in _guesses(command, rest)]
-    if name == "leader":  # only `nodes` has --watch
+    if name == "leader" and {"--watch", "-w", "-W"}.intersection(rest):  # only `nodes` has --watch
         guesses.append(["nodes", *rest])
     if not typed_name and words[0].startswith("-"):  # a command's own option stands before its name
         moved = ([*words[place:], *words[:place]] for place, word in enumerate(words) if word in COMMANDS)
@@ -199,6 +217,8 @@ def _is_foreign_flag(command: Command, flag: str, behind: Sequence[str]) -> bool
     """Whether this is another tool's option without a value, and ours for it means the same to the command."""
     if flag not in FLAGS or (behind and behind[0] in MODE_NAMES):  # etcdctl's -w is followed by a format
         return False
+    if len(flag) == 2 and FLAGS[flag] != "--watch":  # outside psql and mysql, -A and -t mean something else
+        return command.name == "sql"
     # For import and export, -f is the format of the file.
     return not (FLAGS[flag].startswith("-f") and command.name in ("import", "export"))
 
@@ -217,11 +237,14 @@ def _value_placed(
     """The words before and behind the unknown option `name`, with its value where the command takes it."""
     before, behind = around
     if name in _LOGIN:
-        yield [*before, *behind]
+        if not is_to_be_run(value):
+            yield [*before, *behind]
+        return
+    if name == "dir" and command.name in _WRITE_TO_A_FOLDER:
         return
     if has_room and name in _DATABASE and _begins_with_database(command):
         yield [value, *before, *behind]
-    if has_room and _is_an_argument(command, name):
+    if has_room and value not in MODE_NAMES and _is_an_argument(command, name):
         yield [*before, value, *behind]
     names, value = _our_options(name, value)
     yield from ([*before, flag, value, *behind] for flag in _flags_named(command, names))
@@ -231,18 +254,20 @@ def _is_an_argument(command: Command, name: str) -> bool:
     """Whether the command takes as an argument the file or node that other tools take as the option `name`."""
     if "FILE" in command.arguments:  # a command that changes the cluster reads its file, and the others write it
         return name in _ALIASES["read" if command.changes else "output"]
+    if name in _NEXT_LEADER:
+        return command.name == "transfer"
     return name in _NODE and _takes_a_node(command)
 
 
 def _our_options(name: str, value: str) -> tuple[list[str], str]:
     """The names of our options that another tool's option may stand for, and its value as they take it."""
-    if value in MODE_NAMES:
+    if value in MODE_NAMES and name in _FORMAT:
         return ["format"], value
     if value == "wide" and name in ("o", "output"):
         return ["format"], "table"
     if _are_servers(value) and name in _ALIASES["servers"]:
         return ["servers"], re.sub(r"https?://", "", value)
-    return [ours for ours, theirs in _ALIASES.items() if name in theirs and ours != "servers"], value
+    return [ours for ours, theirs in _ALIASES.items() if name in theirs and ours not in ("output", "servers")], value
 
 
 def _argument_as_option(command: Command, words: list[str], last: Sequence[str]) -> Iterator[list[str]]:
@@ -250,16 +275,10 @@ def _argument_as_option(command: Command, words: list[str], last: Sequence[str])
     for value in reversed(last):
         if value in MODE_NAMES:
             names = ["format"]
-        elif _are_servers(value):
-            names = [] if _takes_a_node(command) else ["servers"]
-        elif os.path.isdir(value):
-            names = ["directory", "output"]
-        elif _is_file(value):
-            names = ["output"]
+        elif _are_servers(value) and command.name in ("health", "nodes"):  # for others, it may be one certain node
+            names = ["servers"]
         else:
-            names = ["table"]
-        if (command.name, *names[:1]) in (("export", "table"), ("import", "table"), ("archive", "directory")):
-            continue  # an argument has named that already
+            continue
         index = _last_index(words, value)
         yield from ([*words[:index], flag, *words[index:]] for flag in _flags_named(command, names))
 
@@ -290,7 +309,3 @@ def _takes_a_node(command: Command) -> bool:
 
 def _are_servers(word: str) -> bool:
     return all(is_address(part.rpartition("//")[2]) for part in word.split(","))
-
-
-def _is_file(word: str) -> bool:
-    return "/" in word or os.path.splitext(word)[1][1:].isalnum() or os.path.isfile(word)
