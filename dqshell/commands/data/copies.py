@@ -40,7 +40,7 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Re
 
     Examples:
       dqshell dump 10.0.0.2:9001 library -o copies
-      dqshell dump --leader
+      dqshell dump --leader library
       dqshell library .dump > library.sql
 
     Without DATABASE, the configured one is copied. The two files belong together: sqlite3 needs the WAL beside the main
@@ -175,9 +175,9 @@ def restore(
 ) -> Result:
     """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
-    FILE may be any SQLite file, also a compressed one, or - for standard input. Only --force replaces existing data.
-    With --table, no other table changes: a missing table comes back with its indexes and triggers, and an existing one
-    keeps its definition and gets the rows of FILE.
+    FILE may be any SQLite file, also as .gz, .bz2, .xz or .zip, or - for standard input. Only --force replaces existing
+    data. With --table, no other table changes: a missing table comes back with its indexes and triggers, and an
+    existing one keeps its definition and gets the rows of FILE.
 
     Examples:
       dqshell restore library.db library

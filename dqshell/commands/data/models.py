@@ -26,9 +26,9 @@ def models(call: Call, *, query: str | None) -> Result | ExitCode:
     """List the models of a Juju controller, each with its database.
 
     With --query, the first column of each row is its model. A model in which the query fails is named, the others are
-    still asked, and the exit code is 1. The models are read one after another, not all at once.
+    still asked, and the exit code is 1. The models are read one after another.
 
-    With -C juju, a model's name stands for its database in every command: NAME, OWNER/NAME or model-NAME.
+    With -C juju, a model's name stands for its database: NAME, OWNER/NAME or model-NAME.
 
     Examples:
       sudo dqshell -C juju models

@@ -53,7 +53,7 @@ _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are
 @click.option("--until", type=Kind("ENTRY|TIME"), help="end at this entry or time")
 @click.option("--last", type=Kind("N", number(1, of=int).parse), help="only the last N transactions")
 @click.option("--summary", is_flag=True, help="show which tables and rows are written most")
-@click.option("--show-secrets", is_flag=True, help="do not mask passwords and keys on a terminal")
+@click.option("--show-secrets", is_flag=True, help="do not mask known applications' secrets on a terminal")
 @click.option(
     "--undo",
     type=Kind("ENTRY[..ENTRY]", read_span),

@@ -41,11 +41,11 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     records are separated. -v shows more details.
 
     --skip N leaves out the first N records. A missing table is created, and the first record names its columns. FILE
-    may be |COMMAND. Unless a transaction is open, the rows are committed 10,000 at a time.
+    may be '|COMMAND'. Unless a transaction is open, the rows are committed 10,000 at a time.
 
     Examples:
-      .import --csv people.csv people
-      .import --csv --skip 1 people.csv people
+      .import -H people.csv people
+      .import --columns id,name no-header.csv people
     """
     if file == "-":
         raise no_standard_input(".import")
@@ -162,7 +162,7 @@ def _backup(shell: Shell, file: str) -> None:
 def _restore(shell: Shell, file: str, database: str | None = None, **options: object) -> None:
     """Load a SQLite file into a database.
 
-    Without DATABASE, it goes into the open database. --force first drops everything that the database has. --dry-run
+    Without DATABASE, it goes into the open database. --force replaces everything that the database has. --dry-run
     only shows what would be done. --save-first saves the old content to a file, and drops it before loading. With
     --table, which can be repeated, only that table is restored, and --force replaces only its rows.
 
@@ -184,7 +184,7 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
 
     Examples:
       .output people.txt
-      .output |sort -u
+      .output |gzip > people.txt.gz
       .output
     """
     _redirect(shell, words, bom, None)
@@ -194,11 +194,11 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
 def _once(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send the next result to a file.
 
-    To send it to a shell command, give |COMMAND and its arguments.
+    For CSV, type `.mode csv --null ''` first. To send it to a shell command, give |COMMAND and its arguments.
 
     Examples:
-      .once people.csv
-      .once |wc -l
+      .once people.txt
+      .once |grep Ada
     """
     _redirect(shell, words, bom, _ITEMS_FOR_ONE_RESULT)
 
@@ -236,9 +236,9 @@ def send_results(
 def _excel(shell: Shell, path: str = "") -> None:
     """Write the next result for a spreadsheet.
 
-    If FILE ends with .xlsx, it becomes a workbook. Otherwise it becomes CSV with a byte order mark, by which
-    spreadsheets recognize UTF-8. Texts stay texts, and long numbers keep their digits. Without FILE, dqshell makes a
-    temporary file and tells you its name.
+    If FILE ends with .xlsx, it becomes a workbook, in which texts stay texts, and long numbers keep their digits.
+    Otherwise it becomes CSV with a byte order mark. Without FILE, dqshell makes a temporary file and tells you its
+    name.
 
     Examples:
       .excel people.xlsx

@@ -37,7 +37,7 @@ def _indexes(shell: Shell, table: str = "%") -> None:
 
 @_database("databases", short="da", offline=True)
 def _databases(shell: Shell) -> None:
-    """List the open database and other known ones."""
+    """Show the open database; on a terminal, others too."""
     session, console = shell.session, shell.console
     access = "r/o" if session.readonly else "r/w"
     if session.database or not console.is_for_a_person:
@@ -104,8 +104,7 @@ def _references(shell: Shell, table: str, *key: str) -> None:
     """Count the rows that refer to a row.
 
     Use it to see what a DELETE would affect. KEY is the row's primary key, with one value for each of its columns, or
-    COLUMN=VALUE. There is one count for each foreign key. If a DELETE would also remove the rows that were found, the
-    rows that refer to them are counted, too.
+    COLUMN=VALUE. If a DELETE would also remove the rows that were found, the rows that refer to them are counted, too.
 
     Examples:
       .references people 7

@@ -99,7 +99,7 @@ TOPICS = {
     "backslash": Topic(
         r"psql's commands, such as \d and \x",
         rows=_BACKSLASH,
-        text=r"Unlike in psql, there are no variables, and \g ends a statement only at the prompt. "
+        text=r"Unlike in psql, there are no variables, and \g, \gx and \G end a statement only at the prompt. "
         "MySQL's SHOW TABLES, DESCRIBE and USE work, too.",
     ),
     "sandbox": Topic("break and repair the nodes of this sandbox", ("Sandbox",)),

@@ -133,7 +133,7 @@ def _print(shell: Shell, *words: str) -> None:
 def _read(shell: Shell, path: str) -> bool:
     """Run the statements and commands in a file.
 
-    To run the output of a shell command instead, give |COMMAND as FILE.
+    To run the output of a shell command instead, give '|COMMAND' as FILE.
 
     Examples:
       .read people.sql

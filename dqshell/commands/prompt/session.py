@@ -55,7 +55,7 @@ def _quoted(text: str) -> str:
 
 @dot_command("Look", "cluster", short="cl", offline=True)
 def _cluster(shell: Shell) -> None:
-    """List the members as go-dqlite's shell does."""
+    """List the members; in a pipe, as go-dqlite does."""
     from ...monitoring.node_table import show_like_go_dqlite
 
     show_like_go_dqlite(shell.console, Target.of(shell.session))
