@@ -146,10 +146,10 @@ def import_(
     .import with --transaction, as in the last example.
 
     Examples:
-      dqshell import people.csv
+      dqshell import library people.csv
       dqshell import library books.csv --table books -H
-      dqshell import prices.csv --table books -H --on-conflict update
-      generate | dqshell import - --table events -f jsonl --reject bad.jsonl
+      dqshell import library prices.csv --table books -H --on-conflict update
+      generate | dqshell import library - events -f jsonl --reject bad.jsonl
       dqshell library --transaction ".import -H books.csv books"
 
     tsv has the escapes of PostgreSQL's COPY and MySQL. JSON has one object on each line, or is an array of objects.
@@ -374,8 +374,8 @@ def export(
     csv, tsv and xlsx have a header only with -H.
 
     Examples:
-      dqshell export books books.csv -H
-      dqshell export library --table books -o books.xlsx
+      dqshell export library books books.csv -H
+      dqshell export library --table books -o books.xlsx -H
       dqshell export library --query "SELECT title FROM books" -f json
 
     The file is created or replaced only when it is complete, so a failure leaves the old file unchanged. A new file

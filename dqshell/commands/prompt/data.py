@@ -34,7 +34,7 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     """Insert the records of a file into a table.
 
     At the prompt, the format of the file is detected, as by `dqshell import`. Use -H if the first record has the names
-    of the columns, or name them with --columns.
+    of the columns, or name them with --columns. Other options, such as --types, need `dqshell import`.
 
     In a script, the command works as in sqlite3, unless you give -H or --columns. With --ascii, --schema or -v, it
     works as in sqlite3 at the prompt, too. In both cases, the current mode, --csv or --ascii decides how fields and

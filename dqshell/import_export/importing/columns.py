@@ -181,7 +181,8 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            self._console.notice("the types are guessed; to keep digits as texts, use `--types text`")
+            how = "use" if self._loading.resuming else "use the import subcommand with"
+            self._console.notice(f"the types are guessed; to keep digits as texts, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
     def _explain_texts(self, obstacles: dict[str, str]) -> None:
