@@ -447,6 +447,15 @@ def test_a_row_that_a_trigger_has_changed_or_deleted_is_not_counted_as_added(tmp
     assert undo_of(tmp_path, first, INSERT, partial=True).said == [Facts("other 1"), Facts("t 1")]
 
 
+@pytest.mark.parametrize("change", ["UPDATE other SET n = 7", "REPLACE INTO other VALUES (1, 7)"])
+@pytest.mark.parametrize("adds", [False, True])
+def test_a_row_that_a_trigger_has_given_other_values_is_not_counted_as_added(tmp_path, change, adds):
+    body = f"{change}; INSERT INTO other SELECT 2, 0 WHERE {adds}"
+    end = undo_of(tmp_path, (*ROWS, *OTHER, trigger("AFTER DELETE", body)), INSERT, partial=True)
+    assert {"-other(1, 0)", "+other(1, 7)"} <= set(end.changes)
+    assert end.said == [Facts("other", "a trigger"), *[Facts("added 1 row", "other")] * adds]
+
+
 def test_a_partial_undo_names_both_what_stays_and_what_a_trigger_has_put_in_the_way(tmp_path):
     later = trigger("AFTER INSERT", "INSERT INTO t VALUES (2, 'stranger', 0)", "other")
     change, since = (UPDATE, DELETE, "DELETE FROM other"), ["UPDATE t SET v = 5"]

@@ -29,7 +29,6 @@ from .terms import (
 _FAILED = "nothing was undone: see the list above"
 _NOTHING_TO_UNDO = "nothing was undone: each row is listed above, or has its old values already"
 _SCHEMA_DIFFERS = "nothing was undone: the tables or triggers differ from those in the data directory"
-_ROWS = "count(*) || iif(count(*) = 1, ' row', ' rows')"
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
@@ -95,7 +94,7 @@ class ResultCheck:
             yield with_reason(expression(" ".join(sql.split())), "it failed", missing)
         for table in plan.watched:
             if self._is_counted(table):
-                yield with_reason(expression(table.name), "a trigger replaces one of its rows", _lost_rows(table))
+                yield with_reason(expression(table.name), "a trigger replaces one of its rows", _replaced_rows(table))
 
     def _is_restored(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that a row has the old values that it was to get."""
@@ -143,10 +142,13 @@ class ResultCheck:
             # It fails after a rollback.
             yield f"SELECT {expression(notice)} AS notice FROM (SELECT count(*) FROM undo_stays);"
         if self._growing():
-            yield (
-                f"SELECT 'notice: triggers have added ' || {_ROWS} || ' to ' || name AS notice "
-                f"FROM ({self._other_rows()}) WHERE net > 0 AND name IN ({self._growing()}) GROUP BY name;"
-            )
+            # The gain of an updated row is 0. A row that REPLACE has written seems new, so those are subtracted.
+            gains = f"SELECT name, sum(net) gain FROM ({self._other_rows()}) GROUP BY name, what"
+            tables = [table for table in self._plan.watched if table.name in self._plan.growing]
+            replaced = " ".join(f"WHEN {expression(table.name)} THEN {_replaced_rows(table)}" for table in tables)
+            added = f"SELECT name, sum(gain) - CASE name {replaced} END n FROM ({gains}) WHERE gain > 0 GROUP BY name"
+            notice = f"'notice: triggers have added ' || {_rows('n')} || ' to ' || name"
+            yield f"SELECT {notice} AS notice FROM ({added}) WHERE n > 0;"
 
     def _timestamp_notices(self) -> Iterator[str]:
         """Name the timestamps that do not have their old values, in any row."""
@@ -168,7 +170,7 @@ class ResultCheck:
         if self._watched:
             others = self._other_rows("stamp NOT NULL")
             yield f"INSERT INTO undo_stamped SELECT what, stamp FROM ({others}) WHERE net < 0;"
-        notice = f"'notice: ' || why || ' differs from before in ' || {_ROWS} || ': a trigger sets it'"
+        notice = f"'notice: ' || why || ' differs from before in ' || {_rows('count(*)')} || ': a trigger sets it'"
         yield f"SELECT {notice} AS notice FROM undo_stamped GROUP BY why;"
         yield "DROP TABLE temp.undo_stamped;"
 
@@ -236,13 +238,17 @@ def _is_not_reset(table: CurrentTable, row: UndoneRow, column: str) -> str:
     return exists(table.name, f"{has_key(table, row)} AND NOT ({equals(table, column, row.before[column])})")
 
 
-def _lost_rows(table: CurrentTable) -> str:
-    """The condition that a watched table has another number of rows than our triggers have counted.
+def _rows(count: str) -> str:
+    return f"{count} || iif({count} = 1, ' row', ' rows')"
+
+
+def _replaced_rows(table: CurrentTable) -> str:
+    """The expression for how many rows a watched table lacks of those that our triggers have counted.
 
     `watch_tables` has noted the number at the beginning, in a row without a version.
     """
-    expected = f"SELECT total(count) FROM undo_written WHERE stamp IS NULL AND name = {expression(table.name)}"
-    return f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
+    expected = f"SELECT ifnull(sum(count), 0) FROM undo_written WHERE stamp IS NULL AND name = {expression(table.name)}"
+    return f"(({expected}) - (SELECT count(*) FROM {identifier(table.name)}))"
 
 
 def _versions(table: CurrentTable, side: str, moving: Sequence[str]) -> Iterator[str]:
