@@ -45,12 +45,27 @@ def test_a_price_that_was_set_since_stays(after_undo):
     assert after_undo(products(), SALE, *later) == ([(11, 4), (0, 5), (30, 6)], [Facts("p 1"), Facts("p 2")])
 
 
-def test_a_row_below_another_may_have_changed_a_text(after_undo):
-    assert after_undo(products(), "UPDATE p SET name = 'chai' WHERE id = 1") == ([(10, 5), (20, 6), (30, 7)], [])
+def test_a_row_with_another_text_may_be_another(after_undo):
+    rows, said = after_undo(products(), "UPDATE p SET name = 'chai' WHERE id = 1")
+    assert (rows, said) == ([(0, 5), (20, 6), (30, 7)], [Facts("p 1", "another")])
 
 
-def test_of_rows_with_only_numbers_the_last_may_be_another(after_undo):
-    assert after_undo(NUMBERS, SALE) == ([(10, 4), (0, 5)], [Facts("p 2", "another")])
+def test_rows_with_only_numbers_may_be_others(after_undo):
+    assert after_undo(NUMBERS, SALE) == ([(0, 4), (0, 5)], [Facts("p 1", "another"), Facts("p 2", "another")])
+
+
+@pytest.mark.parametrize("id", ["INTEGER PRIMARY KEY", ""])
+@pytest.mark.parametrize("teams", [(1, 1, 1, 1), "aaaa", "aabb", "abcd"])
+@pytest.mark.parametrize("saved", [(1, 2, 3), (1, 0, 2, 3)], ids=["one has left", "another order"])
+def test_rows_that_are_saved_by_deleting_and_inserting_get_no_values_of_others(after_undo, id, teams, saved):
+    def insert(users):
+        return [f"INSERT INTO p(user, team) VALUES ({user}, {teams[user]!r})" for user in users]
+
+    table = f"CREATE TABLE p(id {id}, user, team, admin DEFAULT 0)"
+    schema = table, *insert(range(4)), "UPDATE p SET admin = 1 WHERE user = 0"
+    mistake = "UPDATE p SET admin = 0"
+    rows, said = after_undo(schema, "DELETE FROM p", *insert(saved), columns="user, admin", mistake=mistake)
+    assert (rows, said) == ([(user, 0) for user in saved], [Facts("p 1", "another")])
 
 
 @pytest.mark.parametrize("id", ["INTEGER PRIMARY KEY", ""])
@@ -68,10 +83,10 @@ def test_another_row_with_the_same_id_gets_no_old_price(after_undo, id, deleted,
     assert [price for price, _ in rows] == prices
 
 
-def test_a_text_that_other_rows_have_too_does_not_name_the_last_row(after_undo):
+def test_a_text_that_other_rows_have_too_names_no_row(after_undo):
     schema = *products(), "UPDATE p SET name = 'food'"
     rows, _ = after_undo(schema, SALE, "DELETE FROM p WHERE id = 3", "INSERT INTO p VALUES (NULL, 'food', 0, 1)")
-    assert rows == [(10, 4), (20, 5), (0, 1)]
+    assert rows == [(0, 4), (0, 5), (0, 1)]
 
 
 def test_a_row_that_vacuum_has_moved_gets_no_old_price(after_undo):

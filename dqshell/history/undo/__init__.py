@@ -86,7 +86,7 @@ def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -
             len(plan.conflicts),
         )
         parents = Parents(identity, present, application_of(undone.tables))
-        merges = Merges(plan, present, later, parents, is_on=may_merge)
+        merges = Merges(plan, present, later, is_on=may_merge)
         checks = Checks(plan, present, identity, parents, merges, partial=partial)
         return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
 

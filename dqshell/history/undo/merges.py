@@ -7,41 +7,26 @@ also have given its id to another row within one transaction, or after the log's
 
     the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
     the row keeps its marks (see `marks_of`)       they name the row as a key does
-    a row with a greater id keeps its marks        SQLite reuses only the greatest ids
 
-A program can choose any id. So the last does not count for a row that has lost its unique values or a parent, or that
-has lost a text and all of several other values.
+A mark that another row has or had, such as a status, does not count. Nor does a row with a greater id prove anything:
+many programs save a list by deleting and inserting all its rows, which then get each other's ids.
 """
 
 from __future__ import annotations
 
-from bisect import bisect
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import NamedTuple
 
 from ...render.literals import identifier
-from ...sqltext.chains import joined
-from ..changes import Change, Fields, changed_columns
+from ..changes import Change, changed_columns
 from ..lines import shown_value
 from .current_schema import CurrentTable, Present
 from .identity import marks_of
 from .later import Later
-from .parents import Check, Parents
+from .parents import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
-from .terms import (
-    equals,
-    exists,
-    has_key,
-    has_values,
-    is_as_left,
-    is_row,
-    key_of,
-    label,
-    only,
-    values_of,
-    without,
-)
+from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, label, only, values_of
 
 
 class Merge(NamedTuple):
@@ -59,11 +44,10 @@ def is_merged(table: CurrentTable, row: UndoneRow) -> str:
 class Merges:
     """Finds the `rows` of a plan that may be merged with later changes, and writes the conditions for that."""
 
-    def __init__(self, plan: UndoPlan, present: Present, later: Later, parents: Parents, *, is_on: bool) -> None:
+    def __init__(self, plan: UndoPlan, present: Present, later: Later, *, is_on: bool) -> None:
         self._present = present
         self._later = later
-        self._parents = parents
-        self._steady_ids: dict[str, list[int]] = {}
+        self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
         self.rows: dict[UndoneRow, Merge] = {}
         if is_on:
             for table_plan in plan.changed:
@@ -117,7 +101,7 @@ class Merges:
         too_late = f"it was changed after entry {self._later.last}, where the log ends, and may be another row"
         if column == table.rowid:  # VACUUM changes such rowids, and the version
             yield Check(too_late, f"{merged} AND (SELECT * FROM pragma_schema_version) != {self._present.version}")
-        signs = " OR ".join(self._signs_of_identity(table, row, column, id)) or "0"
+        signs = " OR ".join(self._signs_of_identity(table, row, column)) or "0"
         may_be_another = f"{merged} AND NOT {exists(table.name, f'{has_key(table, row)} AND ({signs})')}"
         if self._later_changes(row):
             old = only(row.before, columns)
@@ -127,58 +111,28 @@ class Merges:
         else:
             yield Check(too_late, may_be_another)
 
-    def _signs_of_identity(self, table: CurrentTable, row: UndoneRow, column: str, id: int) -> Iterator[str]:
+    def _signs_of_identity(self, table: CurrentTable, row: UndoneRow, column: str) -> Iterator[str]:
         """Yield conditions on a row, each of which shows that it is still the same one."""
         ignored = {column, *self.rows[row].columns, *self._later.timestamps[table.name].moving}
         others = only(row.before, table.columns.keys() - ignored)
         if not others:
             return
-        marks = marks_of(table, others)
-        greater = self._has_greater_row(table, column, id)
-        if not greater and self._is_steady(table, id):  # the last row; a text such as a status does not name it
-            marks = [mark for mark in marks if not self._is_shared(table, only(others, mark))]
-        for mark in marks or [set(others)]:
+        marks = [tuple(sorted(mark)) for mark in marks_of(table, others)]
+        own_marks = [mark for mark in marks if values_of(others, mark) not in self._shared_values(table, mark)]
+        for mark in own_marks or [tuple(others)]:
             yield has_values(table, only(others, mark))
-        has_unique_value = any(set(unique) in marks for unique in table.uniques)
-        if has_unique_value or not greater:
-            return
-        referring = {name for key in self._foreign_keys(table) for name in key}
-        kept = {name: equals(table, name, value) for name, value in others.items()}
-        conditions = [greater, *[kept[name] for name in kept if name in referring and others[name] is not None]]
-        if marks and len(kept) > 1:
-            conditions.append(f"({joined(' OR ', list(kept.values()))})")
-        yield " AND ".join(conditions)
 
-    def _is_shared(self, table: CurrentTable, fields: Fields) -> bool:
-        sql = f"SELECT 1 FROM {identifier(table.name)} WHERE {has_values(table, fields)} LIMIT 2"
-        return len(self._present.rows(sql)) > 1
-
-    def _has_greater_row(self, table: CurrentTable, column: str, id: int) -> str:
-        """The condition that the next row that has kept its marks in the log still has them; "" if there is none."""
-        if table.keys and column == table.rowid:  # the log knows the other rows by their keys
-            return ""
-        if table.name not in self._steady_ids:
-            ids = [other for [other] in self._present.distinct(table.name, [column]) if isinstance(other, int)]
-            self._steady_ids[table.name] = sorted(other for other in ids if self._is_steady(table, other))
-        ids = self._steady_ids[table.name]
-        place = bisect(ids, id)
-        found = self._present.find(table, [column], [ids[place]]) if place < len(ids) else None
-        if found is None:
-            return ""
-        fields = self._parents.steady_values(table.name, found[1])
-        values = {column: ids[place], **only(fields, self._marked(table, fields))}
-        return exists(table.name, " AND ".join(equals(table, name, value) for name, value in values.items()))
-
-    def _is_steady(self, table: CurrentTable, id: int) -> bool:
-        """Whether no later entry has inserted or deleted the row with this id, or changed its marks."""
-        return all(
-            change.before and change.after and _updated_by([change]).isdisjoint(self._marked(table, change.before))
-            for _, change in self._later.table(table.name).rows.get((table.name, id), ())
-        )
-
-    def _marked(self, table: CurrentTable, fields: Fields) -> set[str]:
-        marks = marks_of(table, without(fields, self._later.timestamps[table.name].moving))
-        return {name for mark in marks for name in mark}
+    def _shared_values(self, table: CurrentTable, columns: tuple[str, ...]) -> set[Hashable]:
+        """The values of these columns that name no row: several rows have them, or one has lost them since."""
+        if (table.name, columns) not in self._shared:
+            names = ", ".join(f"{identifier(name)} COLLATE BINARY" for name in columns)
+            sql = f"SELECT {names} FROM {identifier(table.name)} GROUP BY {names} HAVING count(*) > 1"
+            shared: set[Hashable] = set(map(tuple, self._present.rows(sql)))
+            for steps in filter(None, self._later.table(table.name).rows.values()):
+                _, last = steps[-1]
+                shared |= {values_of(change.before, columns) for _, change in steps} - {values_of(last.after, columns)}
+            self._shared[table.name, columns] = shared
+        return self._shared[table.name, columns]
 
 
 def _updated_by(changes: Iterable[Change]) -> set[str]:

@@ -77,11 +77,11 @@ class Parents:
                 yield name, Check(lost.why, is_doubt=lost.is_doubt)
             if name not in compared:
                 compared.add(name)
-                is_same = exists(table.name, is_row(table, parent, self.steady_values(table.name, parent.after or {})))
+                is_same = exists(table.name, is_row(table, parent, self._steady_values(table.name, parent.after or {})))
                 yield name, Check(f"it was changed after entry {end - 1}, where the log ends", f"NOT {is_same}")
             self.follow_all(name, table, parent, since)
 
-    def steady_values(self, table: str, fields: Fields) -> Fields:
+    def _steady_values(self, table: str, fields: Fields) -> Fields:
         """The values that the script compares. Times change all the time, and secrets must not get into it."""
         return {
             name: value
