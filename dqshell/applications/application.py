@@ -75,6 +75,7 @@ class Application:
     )
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `Listed.silence`
+    versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # of `Listed.version`: a member starts all the same
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
     keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists

@@ -360,6 +360,7 @@ class _Lxd(_Family):
 class _Incus(_Family):
     admin = ("incus", "admin")
     compresses = False
+    versions_that_may_differ = ("api_extensions",)  # since 6.0.2 and 6.4
     phases: ClassVar[Mapping[int, Phase]] = {**_PHASES, 3: Phase.EVACUATING, 4: Phase.RESTORING}  # since 6.0.6 and 6.22
 
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:

@@ -293,6 +293,29 @@ def test_a_member_that_never_finished_joining_is_no_sign_of_an_upgrade(lxd):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("schema", [61, 59])
+def test_the_release_of_an_evacuated_member_counts_only_for_its_own_restart(lxd, schema, monkeypatch):
+    monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)
+    node = lxd.follower
+    assert lxd.run("db.bin", f"UPDATE nodes SET state = 2, schema = {schema} WHERE name = 'm4'").code == 0
+    for command in "drain", "rolling-restart":
+        done = lxd.run(*LXD, command, "--dry-run", node)
+        assert (done.code, "upgrade" in done.stderr) == (0, False), done
+        assert lxd.run(*LXD, command, "--dry-run", "m4").stderr == Facts("half done", "m4 serves no requests")
+    beat(lxd, node, "-1 hour")
+    done = lxd.run(*LXD, "undrain", "--yes", "--wait", "1", node)
+    assert (done.code, done.stderr) == (124, Facts("as offline")), done
+
+
+@pytest.mark.slow
+def test_incus_serves_beside_a_member_with_more_api_extensions(lxd):
+    assert lxd.run("db.bin", "UPDATE nodes SET api_extensions = 301 WHERE name = 'm4'").code == 0
+    for name, waits in ("lxd", True), ("incus", False):
+        done = lxd.run("-C", name, "--transport", "tcp", "drain", "--dry-run", lxd.follower)
+        assert (done.code, "no requests" in done.stderr) == (0, waits), done
+
+
+@pytest.mark.slow
 def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
     """Released versions have drained LXD as they drain a plain cluster."""
     monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)

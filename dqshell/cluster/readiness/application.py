@@ -13,7 +13,7 @@ from ..status import application_members
 from ..status.node import View
 from ..status.observer import Observer
 from ..status.target import Target
-from .upgrade import not_upgraded
+from .upgrade import must_wait
 
 # For some heartbeats, which come every 10 s, or for go-dqlite to adjust the roles, every 30 s.
 APPLICATION_WAIT_SECONDS = 35.0
@@ -64,9 +64,10 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         waited = observer.countdown.elapsed
         found = application_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
-        if not_upgraded(found.members):
-            problem = f"{application.title} serves no requests on a restarted member until all are upgraded"
-        elif offline := [member.name for member in members if member.is_overdue]:
+        serving = [member for member in members if not must_wait(member, found.members, application)]
+        if members and not serving:
+            problem = "after a restart, it serves no requests until all are upgraded"
+        elif offline := [member.name for member in serving if member.is_overdue]:
             what = f"{application.title} counts {listed(offline)} as offline"
             if not _keep_waiting(observer, what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."

@@ -3,12 +3,16 @@
 A member writes its versions into the application's table when it starts, and then serves nobody until all have the
 same. That also holds for a member with the old release, which serves only as long as it is not restarted. While it
 waits, it votes and answers heartbeats, so nothing but the versions tells.
+
+LXD and Incus compare a member's versions only with those of members that are not evacuated. So an evacuated member
+waits for the others, but none waits for it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
+from ...applications import Application
 from ...applications.facts import Listed
 from ...driver import Listener
 from ...errors import TimedOut
@@ -28,26 +32,31 @@ class Versions:
     def __init__(self, view: View, target: Target, listener: Listener) -> None:
         self._target = target
         self._listener = listener
-        self._title = ""
+        self._application: Application | None = None
         self._members: Sequence[Listed] = ()
         application = target.network.application
         if application is not None and application.has_heartbeats:  # the others do not list versions either
-            self._title = application.title
+            self._application = application
             self._members = application_members.recent_members(view, target)
         self.behind = not_upgraded(self._members)
 
-    def warn_if_half_done(self) -> None:
-        """This is never a refusal, because the restart may be the one that upgrades a member."""
-        if self.behind:
+    def warn_if_half_done(self, addresses: Collection[str]) -> None:
+        """Warn before these nodes restart. This is never a refusal, because the restart may upgrade them."""
+        application, members = self._application, self._members
+        if application is None:
+            return
+        waiting = [one for one in members if one.address in addresses and must_wait(one, members, application)]
+        if waiting:
             self._listener.warning(
-                f"an upgrade of {self._title} is half done: {_names(self.behind)} still "
-                f"{plural(len(self.behind), 'has', 'have')} the old release. A member that restarts now serves no "
-                "requests until all are upgraded"
+                f"an upgrade of {application.title} is half done: {_names(self.behind)} still "
+                f"{plural(len(self.behind), 'has', 'have')} the old release. After a restart, {_names(waiting)} "
+                f"{plural(len(waiting), 'serves', 'serve')} no requests until the upgrade is done"
             )
 
     def wait_until_upgraded(self, address: str) -> None:
-        """Wait while a member that has restarted is behind the others. Raises TimedOut, NoLeader."""
-        if not self._title:
+        """Wait while a member that has restarted cannot serve because it is behind. Raises TimedOut, NoLeader."""
+        application = self._application
+        if application is None:
             return
         observer = Observer(self._target, self._listener)
         members = self._target.application_list.members
@@ -57,10 +66,10 @@ class Versions:
                 members = found.members
             behind = not_upgraded(members)
             member = next((one for one in behind if one.address == address), None)
-            if member is None or self._was_downgraded(member):
+            if member is None or self._was_downgraded(member) or not must_wait(member, members, application):
                 self._listener.waiting("")
                 return
-            what = f"{member.name} still has the old release of {self._title}"
+            what = f"{member.name} still has the old release of {application.title}"
             if not observer.countdown.keep_waiting(what):
                 raise TimedOut(
                     f"after {observer.countdown.seconds:g} s {what}, so it serves no requests",
@@ -76,6 +85,15 @@ def not_upgraded(members: Sequence[Listed]) -> list[Listed]:
     """The members with an older release than another. One that has not finished joining does not count."""
     joined = [member for member in members if not member.is_pending]
     return [member for member in joined if any(_release(member) < _release(other) for other in joined)]
+
+
+def must_wait(member: Listed, members: Sequence[Listed], application: Application) -> bool:
+    """Whether the others' versions keep this member from serving after a restart."""
+    if member.is_pending:
+        return False
+    compared = member.version.keys() - application.versions_that_may_differ
+    counted = [other for other in members if not (other.is_pending or other.state.is_evacuated)]
+    return any(other.version.get(name) != member.version[name] for other in counted for name in compared)
 
 
 def _release(member: Listed) -> list[int]:

@@ -78,7 +78,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     if strict and not no_proof:
         reboot_gate.check_that_it_is_proven(operator, node)
     _warn_of_offline_members(operator, node)
-    Versions(operator.view, operator.target, operator.console).warn_if_half_done()
+    Versions(operator.view, operator.target, operator.console).warn_if_half_done([node.address])
     uncertain = _warn_of_uncertain_voters(operator, plan)
     is_marked = node.marker is not None or (node.drained and not node.answers)
     marking = [] if is_marked else [f"mark {node.address} as drained"]

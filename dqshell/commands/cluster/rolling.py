@@ -105,7 +105,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
         rolling = RollingRestart(operator, members, named, options)
         if not (operator.dry_run and call.has_format):
             _show_schedule(operator, rolling, no_proof)
-        rolling.versions.warn_if_half_done()
+        rolling.versions.warn_if_half_done(named or [one.address for one in members])
         if operator.dry_run:
             if any(plan.has_check for plan in rolling.schedule.drains.values()):
                 operator.conditions.append(CHECK_SUCCEEDS)
