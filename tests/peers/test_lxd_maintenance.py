@@ -42,8 +42,9 @@ def test_a_restart_in_a_half_done_upgrade_takes_only_one_member_down(members, tm
 
 
 def test_no_member_waits_for_the_release_of_an_evacuated_one(members, tmp_path):
-    members.evacuate(3)
-    members.sql("UPDATE nodes SET api_extensions = api_extensions + 1 WHERE name = 'm3'")  # as a newer LXD does
+    members.join(4, members.running[1])  # LXD 6 takes the vote from an evacuated member, and three voters must remain
+    members.evacuate(4)
+    members.sql("UPDATE nodes SET api_extensions = api_extensions + 1 WHERE name = 'm4'")  # as a newer LXD does
     assert members.problem("half done")
     machines = Machines(tmp_path / "state", lambda *_: members.restart(2))
     done = machines.rolling_restart("-C", "lxd", "--no-proof", "m2", LXD_DIR=str(members.running[1].home))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ...applications.facts import Listed
 from ...driver import Listener
 from ...errors import Cancelled, Error, TimedOut
 from ...system import clock
@@ -67,14 +68,14 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
         serving = [member for member in members if not must_wait(member, found.members, application)]
         if members and not serving:
             problem = "after a restart, it serves no requests until all are upgraded"
-        elif offline := [member.name for member in serving if member.is_overdue]:
+        elif offline := _offline_names(serving):
             what = f"{application.title} counts {listed(offline)} as offline"
             if not _keep_waiting(observer, what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
                 raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
             continue
         else:
-            unheard = must_be_new and any((member.silence or 0.0) > waited for member in members)
+            unheard = must_be_new and _longest_silence(members) > waited
             problem = "it has answered no heartbeat since its restart" if unheard else found.unchecked
             may_pass = unheard or not found.tables  # without tables, the leader has not answered
             if (
@@ -90,6 +91,14 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
                 f"not checked: whether {application.title} is back on {listed(list(addresses))}: {problem}"
             )
         return
+
+
+def _offline_names(members: Collection[Listed]) -> list[str]:
+    return [member.name for member in members if member.is_overdue]
+
+
+def _longest_silence(members: Collection[Listed]) -> float:
+    return max((member.silence or 0.0 for member in members), default=0.0)
 
 
 def wait_for_voters(target: Target, listener: Listener) -> None:
