@@ -345,7 +345,7 @@ def test_a_node_that_crashes_after_its_start_is_waited_for_again(site: Site) -> 
 
     site.reboot = reboot
     done = site.roll(site.follower, "--stable", "4")
-    assert (done.code, done.stderr) == (0, Facts("has gone down again")), done
+    assert (done.code, done.stderr) == (0, Facts(f"waiting for {site.asked[0]} again")), done
 
 
 @slow

@@ -110,11 +110,11 @@ class Restart:
             self._state.save()  # before the marker is back, or the next run would think that it has not restarted
         self.keep_drained()
 
-    def keep_drained(self) -> bool:
+    def keep_drained(self) -> str:
         """Put the marker back on a node that has restarted, so that nobody relies on it too early.
 
-        Returns whether it was there already, so that the node has stayed up since the last call. Raises Refused if
-        somebody else has drained the node.
+        Returns why the node may not have stayed up since the last call; "" if the marker was still there. Raises
+        Refused if somebody else has drained the node.
         """
         turn = self._turn
         try:
@@ -123,12 +123,12 @@ class Restart:
                 if found is None:
                     self._remember(exact_weight(connection))
                     set_weight(connection, turn.marker)
-                    return False
-        except DatabaseError:
-            return False
+                    return "it has lost its drain marker, so it may have restarted"
+        except DatabaseError as error:
+            return error.message
         if found.weight != turn.marker:
             raise Refused(f"{turn.address} was {found}", advice="Wait until that maintenance has ended.")
-        return True
+        return ""
 
     def _remember(self, weight: int) -> None:
         """A weight that the node's program has set at its start is the one to restore."""

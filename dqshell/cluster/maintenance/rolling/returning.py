@@ -14,7 +14,7 @@ from .options import Options
 from .ready import wait_until_ready
 from .report import NodeReport
 from .restart import Restart
-from .watch import stays_up
+from .watch import why_unsteady
 
 
 def wait_until_reliable(
@@ -25,21 +25,23 @@ def wait_until_reliable(
     versions: Versions,
     with_application: bool,
 ) -> None:
-    """Begins anew if the node goes down meanwhile. Raises TimedOut, NoLeader, Refused."""
+    """Begins anew if the node may have gone down meanwhile. Raises TimedOut, NoLeader, Refused."""
     address, listener = report.node.address, admin.listener
     deadline = Deadline(options.wait)
     while True:
         wait_until_back(admin, report.node)
         restart.keep_drained()
-        if stays_up(address, options.stable, admin.target.network, listener):
+        problem = why_unsteady(address, options.stable, admin.target.network, listener)
+        if not problem:
             if with_application:
                 wait_for_application(admin, report, options, versions)
-            if restart.keep_drained():
-                return
+            problem = restart.keep_drained()
+        if not problem:
+            return
         if deadline.has_passed:
-            message = f"after {options.wait:g} s {address} has not stayed up for {options.stable:g} s"
-            raise TimedOut(message, advice="Look at its log.")
-        listener.notice(f"{address} has gone down again; waiting for it")
+            message = f"after {options.wait:g} s {address} has not answered steadily for {options.stable:g} s"
+            raise TimedOut(f"{message}: {problem}", advice="Look at its log.")
+        listener.notice(f"waiting for {address} again: {problem}")
 
 
 def wait_for_application(admin: Administrator, report: NodeReport, options: Options, versions: Versions) -> None:

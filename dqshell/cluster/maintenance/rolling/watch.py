@@ -74,8 +74,8 @@ class RestartWatch:
             self._connection = None
 
 
-def stays_up(address: str, seconds: float, network: Network, listener: Listener) -> bool:
-    """Whether the node answers on one connection for this long. One that crashes and starts again does not."""
+def why_unsteady(address: str, seconds: float, network: Network, listener: Listener) -> str:
+    """Ask the node on one connection for this long, which a crash would end. Returns what has failed, or ""."""
     deadline = Deadline(seconds)
     try:
         with network.connect(address) as connection:
@@ -83,8 +83,8 @@ def stays_up(address: str, seconds: float, network: Network, listener: Listener)
                 listener.waiting(f"{address} must stay up for another {deadline.left:.0f} s")
                 clock.sleep(_POLL_SECONDS)
                 connection.describe()
-    except DatabaseError:
-        return False
+    except DatabaseError as error:
+        return error.message
     finally:
         listener.waiting("")
-    return True
+    return ""
