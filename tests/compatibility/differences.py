@@ -73,6 +73,23 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "`export` did not say that an import would not give a value back.",
+        {"52c5e1b": "test_a_text_with_a_nul_is_whole_or_said_to_be_cut"},
+    ),
+    Difference(
+        "`import` refused its own export of more than 255 columns.",
+        {"52c5e1b": "test_what_cannot_be_meant_is_refused_before_anything_is_done"},
+    ),
+    Difference(
+        "A wide result crashed the node if a bare Connection asked for it.",
+        {"52c5e1b": "test_the_query_of_a_bare_connection_crashes_the_node"},
+    ),
+    Difference(
+        "Without a known database, the removal of a stopped voter moved the leadership, which could stop the cluster.",
+        {"52c5e1b": "test_a_stopped_voter_stays_if_the_others_cannot_commit[False]"},
+        sometimes=True,
+    ),
+    Difference(
         "`import FILE TABLE` was refused with a configured database, although the usage offered it.",
         {"a767664": "test_a_corrected_import_fills_the_table_that_was_meant"},
     ),

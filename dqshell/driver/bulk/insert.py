@@ -8,10 +8,7 @@ the batch is sent again to the next leader.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from functools import partial
 from itertools import chain
-from typing import TypeVar
 
 from ...errors import (
     Effect,
@@ -26,14 +23,11 @@ from ...system.log import Logger
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
-from .batch import BadRow, Batch, InsertStatement, Position, Rejected, Row
+from .batch import BadRow, Batch, InsertStatement, Rejected, Row
 from .merge import Merge, MergeStatement
 from .pack import Pack, size_of
-from .self_references import DEFER, Reference, find_bad_rows
 
 _log = Logger(__name__)
-
-_T = TypeVar("_T")
 
 
 # Limits of a batch, far below the size at which old servers lose the leadership.
@@ -55,9 +49,6 @@ class Bulk:
     raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an
     error, unless the session has commit tokens.
 
-    `references` has the foreign keys of a table that refers to itself. Within a batch, its rows may then come in any
-    order, unless a transaction is open. If rows before a bad one need rows after it, none of that batch is applied.
-
     Counters:
 
         applied     rows that are certainly in the table, or went through the view if it `is_view`
@@ -66,7 +57,6 @@ class Bulk:
         pending     rows that wait to be sent
         doubtful    rows after the settled ones whose COMMIT had no answer
         stopped_at  the bad row that raised the error
-        fell_short  whether good rows before that one are not applied
 
     While the server works, the next rows are encoded and `meanwhile` is called. It may do a little other work, must not
     raise or wait, and returns whether more work is left.
@@ -85,7 +75,6 @@ class Bulk:
         around: tuple[str, str] | None = None,
         defaults: Mapping[int, str] | None = None,
         merge: Merge | None = None,
-        references: Sequence[Reference] = (),
         rows: int = MAX_BATCH_ROWS,
         size: int = MAX_BATCH_BYTES,
         reject: Callable[[Rejected], object] | None = None,
@@ -95,8 +84,6 @@ class Bulk:
     ) -> None:
         self.applied = self.not_new = self.settled = self.pending = self.doubtful = 0
         self.stopped_at: Rejected | None = None
-        self.fell_short = False
-        self._references = references
         self._careless = careless
         self._is_view = is_view
         self._session = session
@@ -187,44 +174,22 @@ class Bulk:
             self._commit(packs)
         except BadRow:
             _log.info("a batch has a bad row, and was rolled back; looking for that row")
-            if self._references and self._commit_without_bad_rows(packs):
-                return
             # Finding the bad rows takes long, so do it in small transactions that let other writers in.
             few = max(MAX_CAREFUL_BATCH_ROWS // self._insert.most, 1)
             for begin in range(0, len(packs), few):
                 self._commit(packs[begin : begin + few], careful=True)
 
-    def _commit_without_bad_rows(self, packs: Sequence[Pack]) -> bool:
-        """Commit the good rows together, because they refer to each other. Returns False if that is impossible."""
-        stops = self._reject is None
-        bad: dict[Position, Error] = {}
-        with suppress(BadRow):
-            bad = self._until_done(partial(find_bad_rows, self._session, self._insert, packs, self._references, stops))
-            if bad:
-                self._commit(packs, careful=True, known_bad=bad)
-                return True
-        if bad and stops:
-            batch = self._batch(packs)
-            batch.bad = bad
-            self.fell_short = True
-            self._account_for(batch)  # raises the row's error
-        return False
+    def _batch(self, packs: Sequence[Pack]) -> Batch:
+        return Batch(self._session, self._insert, packs, stops=self._reject is None)
 
-    def _batch(self, packs: Sequence[Pack], known_bad: Mapping[Position, Error] | None = None) -> Batch:
-        return Batch(self._session, self._insert, packs, 1 if self._reject is None else None, known_bad)
-
-    def _commit(
-        self, packs: Sequence[Pack], careful: bool = False, known_bad: Mapping[Position, Error] | None = None
-    ) -> None:
+    def _commit(self, packs: Sequence[Pack], careful: bool = False) -> None:
         """Commit these packs in one transaction: all rows, or with `careful` all except the bad ones.
 
         Raises Error, BadRow.
         """
-        batch = self._batch(packs, known_bad)
-        # The search for bad rows needs foreign keys that fail at once.
-        defers = bool(self._references and (known_bad or not careful))
+        batch = self._batch(packs)
         try:
-            self._until_done(partial(self._attempt, batch, careful, defers))
+            self._apply(batch, careful)
         except OutcomeUnknown:
             self.doubtful = self._settled_rows(batch)
             if self._reject is not None:  # a row is better reported twice than never
@@ -232,7 +197,7 @@ class Bulk:
                     self._reject(rejected)
             raise
         except BadRow as bad:
-            if known_bad or not careful:
+            if not careful:
                 raise
             self._commit_halves(packs, bad.error)
         except BaseException as error:
@@ -278,21 +243,19 @@ class Bulk:
                 raise rejected.error
             self._reject(rejected)
 
-    def _until_done(self, work: Callable[[], _T]) -> _T:
-        """Repeat work on a batch whenever its transaction is lost, as long as that is safe."""
+    def _apply(self, batch: Batch, careful: bool) -> None:
+        """Try until the batch is applied and counted, or cannot be."""
         attempts = Attempts(self._session.retry_rule)
         while True:
             try:
-                return work()
+                return self._attempt(batch, careful)
             except TransactionLost as error:
                 attempts.failed(error)
                 _log.info("a batch was lost with its transaction (code %s), and is sent again", error.code)
 
-    def _attempt(self, batch: Batch, careful: bool, defers: bool) -> None:
+    def _attempt(self, batch: Batch, careful: bool) -> None:
         try:
             with self._session.atomic(write=True, meanwhile=self._meanwhile) as block:
-                if defers:
-                    self._session.run(DEFER)
                 batch.insert(careful)
                 if not batch.sent:
                     block.discard()
