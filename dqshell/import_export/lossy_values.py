@@ -83,4 +83,5 @@ def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
         effects[Found.NUL] = "refuse texts with a NUL in the {}"
     if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
         tell = console.warning if names[Found.BLOB] else console.notice
-        tell(f"an import of these rows as new ones would {', and '.join(parts)}. For an exact copy, export to .sql")
+        all_effects = ". It would also ".join(parts)
+        tell(f"an import of these rows as new ones would {all_effects}. For an exact copy, export to .sql")

@@ -137,8 +137,8 @@ def test_edits_are_applied_however_small_they_are(tables):
         ("BOOLEAN", "'true'", "1", "1"),
         ("TEXT COLLATE NOCASE", "'a'", "A", "'A'"),
         ("TEXT", "x'41'", "A", "'A'"),
-        ("TEXT", "x'41'", r"\x42", r"'\x42'"),
-        ("TEXT", "x'41'", r"\x41", "X'41'"),
+        ("TEXT", "'A'", r"\x42", r"'\x42'"),
+        ("TEXT", "x'41'", r"\x42", "X'42'"),
         ("BYTEA", "NULL", r"\x42", "X'42'"),
     ]
     fill(tables, [edit[:2] for edit in edits])

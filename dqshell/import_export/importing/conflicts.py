@@ -147,10 +147,7 @@ class Conflicts:
         for key in self._covered_by(list(given)):
             changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
             for match in self._matches(key, given, lookalikes):
-                for place in ambiguous:
-                    if value := changes.get(columns[place]):
-                        is_changed = f"{_is_worth_a_note(place)} AND NOT {is_same(quoted(columns[place]), value)}"
-                        steps.append(note(place, f"FROM {self._target.sql} WHERE {match} AND {is_changed}"))
+                steps += self._notes_of_update(match, changes, ambiguous)
                 steps += self._steps_for_existing_row(match, changes)
         steps += [note(place, f"WHERE {_is_worth_a_note(place)}") for place in ambiguous]
         names = ", ".join(map(quoted, columns))
@@ -159,6 +156,14 @@ class Conflicts:
         if self.has_ignoring_trigger:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return steps
+
+    def _notes_of_update(self, match: str, changes: dict[str, str], ambiguous: Collection[int]) -> Iterator[str]:
+        """Steps that note where a column gets a new value, which is not the lookalike."""
+        for place in ambiguous:
+            name = self._columns[place]
+            if value := changes.get(name):
+                is_other = f"NOT {is_same(quoted(name), value)} AND {value} IS NOT {incoming_lookalike(place)}"
+                yield note(place, f"FROM {self._target.sql} WHERE {match} AND {_is_worth_a_note(place)} AND {is_other}")
 
     def _matches(self, key: Key, given: dict[str, str], lookalikes: dict[str, str]) -> Iterator[str]:
         """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes."""
@@ -181,14 +186,18 @@ class Conflicts:
         for name, value in given.items():
             if key.fixes(name):
                 continue
-            old = quoted(name)
-            is_unedited = is_garbled_to(old, value, self._plan.form)
-            if name in lookalikes:
-                is_unedited += f" OR {old} IS NOT NULL AND {is_same(old, lookalikes[name])}"
-            changes[name] = f"CASE WHEN {is_unedited} THEN {old} ELSE {self._unless_absent(value, old)} END"
+            changes[name] = self._new_value(quoted(name), value, lookalikes.get(name))
             if name in self._table.primary_key:
                 changes[name] = _same_id(name, changes[name], key)
         return changes
+
+    def _new_value(self, old: str, value: str, lookalike: str | None) -> str:
+        """An unedited field keeps the old value. Where the row has a blob, other hex digits are a blob, too."""
+        cases = f"WHEN {is_garbled_to(old, value, self._plan.form)} THEN {old}"
+        if lookalike:
+            cases += f" WHEN {old} IS NOT NULL AND {is_same(old, lookalike)} THEN {old}"
+            cases += f" WHEN typeof({old}) = 'blob' AND typeof({lookalike}) = 'blob' THEN {lookalike}"
+        return f"CASE {cases} ELSE {self._unless_absent(value, old)} END"
 
     def _unless_absent(self, value: str, otherwise: str) -> str:
         if not self._plan.form.is_json:
