@@ -145,7 +145,22 @@ def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     is_dump = session.transaction.is_open and isinstance(error, (IntegrityError, ProgrammingError))
     if is_dump and error.reason.lower().startswith("foreign key"):
         return _ENFORCED
+    if isinstance(error, IntegrityError) and error.reason.startswith("FOREIGN KEY"):
+        return _order_advice(Statement(error.statement or ""), session)
     return ""
+
+
+def _order_advice(statement: Statement, session: Session) -> str:
+    """The advice for an INSERT whose parent may come later in the script, as in an export to .sql."""
+    if statement.verb != "INSERT" or statement.target is None:
+        return ""
+    table = statement.target.name
+    if not any(fold(str(child)) == fold(table) for (child,) in ask_aside(session, _CHILDREN, [table])):
+        return ""
+    return (
+        f"{table} refers to itself, so the parent may come later. To load an export without that check, put this line "
+        "at its top:\n  PRAGMA foreign_keys=OFF;"
+    )
 
 
 def for_a_script(error: Error, how_to_go_on: str) -> Error:

@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -60,11 +61,9 @@ def test_only_bad_records_and_their_descendants_are_rejected(tables, staff, opti
 
 def test_across_batches_the_hint_names_the_order_and_a_way_that_works(tables, staff):
     staff({})
-    pragma = "PRAGMA defer_foreign_keys=ON"
-    assert tables.dqshell("sql", "--transaction", ".import -H t.csv t").stderr == Facts("order", pragma)
     done = tables.load("csv", "t", "--batch", "100")
-    assert (done.code, done.stderr) == (1, Facts("line 3", "order", pragma, "--skip 1"))
-    tables.sql("--transaction", pragma, ".import -H --skip 1 t.csv t")
+    assert (done.code, done.stderr) == (1, Facts("line 3", "order", "man dqshell-data", "--skip 1"))
+    tables.sql("--transaction", "PRAGMA defer_foreign_keys=ON", ".import -H --skip 1 t.csv t")
     assert rows(tables) == ROWS
 
 
@@ -72,3 +71,44 @@ def test_nothing_is_an_orphan_while_foreign_keys_are_off(tables, staff):
     staff({5: "1,9999", 600: ",2"})
     done = tables.dqshell("sql", "PRAGMA foreign_keys=OFF", ".import -H t.csv t")
     assert (done.first, tables.sql("SELECT count(*) FROM t")) == (Facts("line 600"), ["598"])
+
+
+def test_a_transaction_takes_rows_in_any_order_but_no_orphan(tables, staff):
+    staff({600: "1,9999"})
+    done = tables.dqshell("sql", "--transaction", ".import -H t.csv t")
+    assert (done.first, "OFF" in done.stderr, rows(tables)) == (Facts("line 600"), False, 0)
+    staff({})
+    tables.sql("--transaction", ".import -H t.csv t")
+    assert rows(tables) == ROWS
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_exactly_the_rows_that_lead_to_no_orphan_arrive(tables, staff, seed):
+    random = Random(seed)
+    bosses = {id: random.randrange(2, ROWS + 2) for id in range(2, ROWS + 2)}
+    bosses |= {id: id + 1 for id in range(200, 500)} | {500: 200}  # a cycle that no usual statement has room for
+    bosses |= dict.fromkeys(random.sample(range(2, 200), 5), 9999)
+    staff({id: f"1,{boss}" for id, boss in bosses.items()})
+    while orphans := [id for id, boss in bosses.items() if boss not in bosses]:
+        del bosses[orphans[0]]
+    assert tables.load("csv", "t", "--on-error", "skip").code == 1
+    assert tables.sql("SELECT id, boss FROM t") == [f"{id}|{boss}" for id, boss in bosses.items()]
+
+
+def test_a_parent_is_there_before_its_child_so_that_sqlite_never_searches_for_children(tables, staff):
+    tables.sql(
+        """CREATE TABLE early(id); CREATE TRIGGER watch AFTER INSERT ON t WHEN new.boss NOT IN (SELECT id FROM t)
+        BEGIN INSERT INTO early VALUES (new.id); END"""
+    )
+    staff({id: f"1,{id + 1}.0" for id in range(3, ROWS)})
+    assert (tables.load("csv").code, rows(tables), tables.sql("SELECT * FROM early")) == (0, ROWS, [])
+
+
+def test_an_export_to_sql_loads_as_the_hint_says(tables):
+    tables.sql("CREATE TABLE t(id INTEGER PRIMARY KEY, boss REFERENCES t); INSERT INTO t VALUES (1, 2), (2, NULL)")
+    assert tables.dqshell("export", "t", "t.sql").code == 0
+    tables.sql("DELETE FROM t")
+    [line] = [line for line in tables.dqshell("sql", "--read", "t.sql").stderr.splitlines() if "PRAGMA" in line]
+    Path("t.sql").write_text(f"{line}\n{Path('t.sql').read_text()}")
+    tables.sql("--read", "t.sql")
+    assert rows(tables) == 2

@@ -60,6 +60,9 @@ def test_an_imported_setting_stays_after_the_advised_restart(members, tmp_path):
     lxc(members.running[1], "config", "set", f"{SETTING}=12")
     file = tmp_path / "settings.csv"
     file.write_text(f"key,value\n{SETTING},24\n")
+    assert (
+        members.dqshell("import", "--timeout=30", "-q", str(file), "config", "-H", "--on-conflict=ignore").stderr == ""
+    )
     done = members.dqshell("import", "--timeout=30", "-q", str(file), "CONFIG", "-H", "--on-conflict", "update")
     assert (done.code, done.stderr, setting(members)) == (0, Facts("systemctl restart lxd"), "12")
     members.restart(1)

@@ -142,8 +142,8 @@ def import_(
     """Insert the records of FILE ("-" is standard input) into a table of DATABASE, or of the configured one.
 
     Reads csv, tsv, JSON and spreadsheets. Without --table, a new table is named after the file. The first record names
-    the columns of a new table. Exits with 1 at a bad record; the rows before it stay. To import all or nothing, use
-    .import with --transaction, as in the last example.
+    the columns of a new table. Exits with 1 at a bad record; rows before it may stay. To import all or nothing, use
+    --transaction with .import, which has no --on-conflict.
 
     Examples:
       dqshell import library people.csv

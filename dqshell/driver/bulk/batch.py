@@ -26,10 +26,10 @@ from ..sessions.session import Session
 from .pack import Pack
 
 Row = Sequence[Value]
-Position = tuple[int, int]  # of a row in a batch: the number of its pack, and its place in that
 
 
 MAX_PARAMS = 255  # all servers count up to here correctly
+MAX_CAREFUL_BATCH_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
 
 # In a row, this stands for the default of its column. SQLite has no such keyword in VALUES, and a statement for each
 # set of columns could take a request for each row. So the statement looks for this blob, which no data can foresee.
@@ -149,32 +149,18 @@ class InsertStatement(BulkWork):
 
 
 class Batch:
-    """Rows that are committed together.
+    """Rows that are committed together. If it `stops`, nothing is inserted after the first bad row."""
 
-    Nothing is inserted after `most_bad` bad rows. The rows that are `known_bad` count as such without being tried.
-    """
-
-    def __init__(
-        self,
-        session: Session,
-        insert: InsertStatement,
-        packs: Sequence[Pack],
-        most_bad: int | None,
-        known_bad: Mapping[Position, Error] | None = None,
-    ) -> None:
+    def __init__(self, session: Session, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
         self._session = session
         self._insert = insert
         self._packs = packs
-        self._most_bad = most_bad
-        self._known_bad = known_bad or {}
+        self._stops = stops
         self.sent = 0  # good rows
         self.inserted = 0  # those of them that are in the table afterwards
-        self.bad: dict[Position, Error] = {}  # why rows cannot be inserted
+        self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
+        self.fell_short = False  # whether it has stopped without the good rows before the bad one
         self._is_saved = False  # whether there is a savepoint before the current rows
-
-    @property
-    def has_stopped(self) -> bool:
-        return len(self.bad) == self._most_bad
 
     def rejected(self) -> Iterator[Rejected]:
         """The bad rows, in order."""
@@ -205,10 +191,9 @@ class Batch:
 
     def _insert_carefully(self, number: int, first: int, count: int) -> None:
         """Insert some rows of a pack. If that fails, try each half separately."""
-        if self.has_stopped:
+        if self.bad and self._stops:
             return
-        known = (self._known_bad.get((number, place)) for place in range(first, first + count))
-        error = next(filter(None, known), None) or self._attempt(self._packs[number].part(first, count))
+        error = self._attempt(self._packs[number].part(first, count))
         if error is None:
             self.sent += count
             self.inserted += self._insert.changed

@@ -23,16 +23,16 @@ from ...system.log import Logger
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
-from .batch import BadRow, Batch, InsertStatement, Rejected, Row
+from .batch import MAX_CAREFUL_BATCH_ROWS, BadRow, Batch, InsertStatement, Rejected, Row
 from .merge import Merge, MergeStatement
 from .pack import Pack, size_of
+from .self_references import ParentsFirstBatch, SelfReference
 
 _log = Logger(__name__)
 
 
 # Limits of a batch, far below the size at which old servers lose the leadership.
 MAX_BATCH_ROWS, MAX_BATCH_BYTES = 10_000, 1 << 20
-MAX_CAREFUL_BATCH_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
 
 _SQLITE_ROW = 100
 
@@ -49,6 +49,9 @@ class Bulk:
     raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an
     error, unless the session has commit tokens.
 
+    With the `references` of a table to itself, the rows of a batch may come in any order. If rows before a bad one need
+    rows after it, none of that batch is applied.
+
     Counters:
 
         applied     rows that are certainly in the table, or went through the view if it `is_view`
@@ -57,6 +60,7 @@ class Bulk:
         pending     rows that wait to be sent
         doubtful    rows after the settled ones whose COMMIT had no answer
         stopped_at  the bad row that raised the error
+        fell_short  whether good rows before that one are not applied
 
     While the server works, the next rows are encoded and `meanwhile` is called. It may do a little other work, must not
     raise or wait, and returns whether more work is left.
@@ -75,6 +79,7 @@ class Bulk:
         around: tuple[str, str] | None = None,
         defaults: Mapping[int, str] | None = None,
         merge: Merge | None = None,
+        references: Sequence[SelfReference] = (),
         rows: int = MAX_BATCH_ROWS,
         size: int = MAX_BATCH_BYTES,
         reject: Callable[[Rejected], object] | None = None,
@@ -84,6 +89,8 @@ class Bulk:
     ) -> None:
         self.applied = self.not_new = self.settled = self.pending = self.doubtful = 0
         self.stopped_at: Rejected | None = None
+        self.fell_short = False
+        self._references = references
         self._careless = careless
         self._is_view = is_view
         self._session = session
@@ -180,7 +187,10 @@ class Bulk:
                 self._commit(packs[begin : begin + few], careful=True)
 
     def _batch(self, packs: Sequence[Pack]) -> Batch:
-        return Batch(self._session, self._insert, packs, stops=self._reject is None)
+        stops = self._reject is None
+        if self._references:
+            return ParentsFirstBatch(self._session, self._insert, packs, stops, self._references)
+        return Batch(self._session, self._insert, packs, stops)
 
     def _commit(self, packs: Sequence[Pack], careful: bool = False) -> None:
         """Commit these packs in one transaction: all rows, or with `careful` all except the bad ones.
@@ -240,6 +250,7 @@ class Bulk:
         for rejected in batch.rejected():
             if self._reject is None:
                 self.stopped_at = rejected
+                self.fell_short = batch.fell_short
                 raise rejected.error
             self._reject(rejected)
 

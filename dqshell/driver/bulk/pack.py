@@ -47,6 +47,14 @@ class Pack:
         part.lookalikes = {place: column[first : first + count] for place, column in self.lookalikes.items()}
         return part
 
+    @staticmethod
+    def together(rows: Sequence[Pack]) -> Pack:
+        """One pack for these, which have one row each."""
+        pack = Pack([value for row in rows for value in row.values], rows[0].width, lambda place: rows[place].origin(0))
+        for place in {place for row in rows for place in row.lookalikes}:
+            pack.lookalikes[place] = [row.lookalikes.get(place, [None])[0] for row in rows]
+        return pack
+
     def with_lookalikes(self, places: Sequence[int]) -> Pack:
         """A pack whose rows have the lookalikes of these columns as further values."""
         columns = [self.values[place :: self.width] for place in range(self.width)]

@@ -1,81 +1,161 @@
-"""Insert a batch into a table that refers to itself, so that a row may come before the one that it refers to.
+"""Insert a batch into a table that refers to itself, although a row may come before the one that it refers to.
 
-The foreign keys are deferred until the batch's COMMIT, which still refuses an orphan. But it does not say which row
-that is, and the usual search by halves would part good rows from their parents. So the whole batch is inserted on
-trial, and the server is asked which parents are missing then.
+If the order of the file fails, the parents go first. Rows that refer to each other in a cycle go into one statement,
+because SQLite checks foreign keys at its end.
+
+PRAGMA defer_foreign_keys would be simpler. But while one parent is missing, SQLite searches for the children of each
+new row. Without an index, one orphan then makes a batch hold the write lock for minutes, and its COMMIT names no row.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import islice
+from functools import cached_property
 from typing import NamedTuple
 
-from ...errors import Error, IntegrityError
 from ..sessions.session import Session
-from .batch import DEFAULT, Batch, InsertStatement, Position, Row, most_rows
+from .batch import DEFAULT, MAX_CAREFUL_BATCH_ROWS, BadRow, Batch, InsertStatement, Row
 from .pack import Pack
 
-DEFER = "PRAGMA defer_foreign_keys=ON"  # until the transaction ends
-ORPHAN = "FOREIGN KEY constraint failed"
-
-_SQLITE_CONSTRAINT_FOREIGNKEY = 787
-# Other writers wait during a trial.
-_MAX_BAD_ROWS = 500
-_MAX_TRIALS = 10
+# Limits of the statement for a cycle.
+_MAX_CYCLE_ROWS = 2000
+_MAX_CYCLE_VALUES = 16_000
 
 
-class Reference(NamedTuple):
-    """A foreign key: the values at these `places` of a row must be in these `columns` of `parent`. Names are SQL."""
+class SelfReference(NamedTuple):
+    """A foreign key: the values at the `child` places of a row are at the `parent` places of another."""
 
-    places: Sequence[int]
-    parent: str
-    columns: Sequence[str]
+    child: Sequence[int]
+    parent: Sequence[int]
 
 
-def find_bad_rows(
-    session: Session, insert: InsertStatement, packs: Sequence[Pack], references: Sequence[Reference], stops: bool
-) -> dict[Position, Error]:
-    """The rows that keep the others from being committed. Changes nothing. Raises Error, BadRow.
+class ParentsFirstBatch(Batch):
+    """A batch that reorders its rows if it must. It then leaves out bad rows, even if it is not asked to be careful.
 
-    If the load `stops` at a bad row, the result has only one. It is empty if there are too many to find them quickly.
+    Here, a row is known by its index in the whole batch.
     """
-    bad: dict[Position, Error] = {}
-    for _ in range(_MAX_TRIALS):
-        batch = Batch(session, insert, packs, 1 if stops else _MAX_BAD_ROWS, known_bad=bad)
-        with session.atomic(write=True) as trial:
-            trial.discard()
-            session.run(DEFER)
-            batch.insert(careful=True)
-            if batch.has_stopped:
-                return batch.bad if stops else {}
-            orphans = {one for key in references for one in _orphans(session, packs, key)} - batch.bad.keys()
-        if not orphans:
-            return batch.bad
-        error = IntegrityError(ORPHAN, code=_SQLITE_CONSTRAINT_FOREIGNKEY)
-        if stops:
-            return {min(orphans): error}
-        bad = batch.bad | dict.fromkeys(orphans, error)  # without these, their own children are orphans
-    return {}
+
+    def __init__(
+        self,
+        session: Session,
+        insert: InsertStatement,
+        packs: Sequence[Pack],
+        stops: bool,
+        references: Sequence[SelfReference],
+    ) -> None:
+        super().__init__(session, insert, packs, stops)
+        self._references = references
+        self._positions = [(number, place) for number, pack in enumerate(packs) for place in range(pack.count)]
+
+    def insert(self, careful: bool) -> None:
+        self.fell_short = False
+        try:
+            with self._session.atomic(write=True):
+                super().insert(careful=False)
+        except BadRow:
+            if not self._session.transaction.is_open:
+                raise
+            if any(parent > row for row, parents in enumerate(self._parents) for parent in parents):
+                self._insert_reordered(careful)
+            elif careful:
+                super().insert(careful)
+            else:
+                raise
+
+    def _insert_reordered(self, careful: bool) -> None:
+        if self._insert_first(len(self._positions), careful):
+            return
+        # The load stops at a bad row. To be resumed, it must have exactly the rows before some place in the file.
+        bad = self.bad
+        self.fell_short = not self._insert_first(self._positions.index(min(bad)), careful)
+        self.bad = bad
+
+    def _insert_first(self, count: int, careful: bool) -> bool:
+        """Insert so many rows. Returns False, and leaves none of them, if a bad one stops the load. Raises BadRow."""
+        self.sent = self.inserted = 0
+        self.bad = {}
+        parents = [[parent for parent in of_row if parent < count] for of_row in self._parents[:count]]
+        with self._session.atomic(write=True) as block:
+            for rows in _statements(parents, self._insert):
+                self._insert.is_bad = False  # to try the rows one by one would part those of a cycle
+                part = Batch(self._session, self._insert, [self._pack_of(rows)], self._stops)
+                part.insert(careful=True)
+                self.sent += part.sent
+                self.inserted += part.inserted
+                self.bad.update((self._positions[rows[place]], error) for (_, place), error in part.bad.items())
+                if self.bad and self._stops:
+                    block.discard()
+                    self.sent = self.inserted = 0
+                    return False
+                if len(self.bad) > MAX_CAREFUL_BATCH_ROWS and not careful:  # other writers have waited long enough
+                    raise BadRow(self.bad[min(self.bad)])
+        return True
+
+    def _pack_of(self, rows: Sequence[int]) -> Pack:
+        positions = [self._positions[row] for row in rows]
+        return Pack.together([self._packs[number].part(place, 1) for number, place in positions])
+
+    @cached_property
+    def _parents(self) -> list[list[int]]:
+        """For each row, those that it refers to."""
+        rows = [self._packs[number].row(place) for number, place in self._positions]
+        parents: list[list[int]] = [[] for _ in rows]
+        for reference in self._references:
+            first_with: dict[tuple[str, ...], int] = {}
+            for index, row in enumerate(rows):
+                for key in _keys(row, reference.parent):
+                    first_with.setdefault(key, index)
+            for index, row in enumerate(rows):
+                found = [first_with[key] for key in _keys(row, reference.child) if key in first_with]
+                parents[index] += found[:1]
+        return parents
 
 
-def _orphans(session: Session, packs: Sequence[Pack], key: Reference) -> Iterator[Position]:
-    condition = " AND ".join(f"{column} = ?" for column in key.columns)
-    is_missing = f"(NOT EXISTS (SELECT 1 FROM {key.parent} WHERE {condition}))"
-    children = _children(packs, key.places)
-    while some := dict(islice(children, most_rows(len(key.places)))):
-        params = [value for values in some.values() for value in values]
-        answers = session.run(f"VALUES {','.join([is_missing] * len(some))}", params).fetchall()
-        yield from (position for position, (answer,) in zip(some, answers, strict=True) if answer)
+def _keys(row: Row, places: Sequence[int]) -> list[tuple[str, ...]]:
+    """These values as texts, and then in lower case, for a column that ignores that. Both decide only the order."""
+    values = [row[place] for place in places]
+    if None in values or DEFAULT in values:
+        return []
+    key = tuple(str(value).strip().removesuffix(".0") for value in values)  # 7, '7' and 7.0 are the same id
+    return [key, ("in any case", *map(str.lower, key))]
 
 
-def _children(packs: Sequence[Pack], places: Sequence[int]) -> Iterator[tuple[Position, Row]]:
-    """Each row that refers to something, with the values by which it does, unless they are uncertain."""
-    for number, pack in enumerate(packs):
-        lookalikes = [pack.lookalikes[place] for place in places if place in pack.lookalikes]
-        for index in range(pack.count):
-            row = pack.row(index)
-            values = [row[place] for place in places]
-            may_be_blob = any(isinstance(column[index], bytes) for column in lookalikes)
-            if not (None in values or DEFAULT in values or may_be_blob):
-                yield (number, index), values
+def _statements(parents: Sequence[Sequence[int]], insert: InsertStatement) -> Iterator[list[int]]:
+    """The rows for each statement. A cycle gets one of its own, so that the search for a bad row does not part it."""
+    largest_cycle = min(_MAX_CYCLE_ROWS, _MAX_CYCLE_VALUES // insert.width)
+    singles: list[int] = []
+    for group in _groups(parents, largest_cycle):
+        if singles and (len(group) > 1 or len(singles) == insert.most):
+            yield singles
+            singles = []
+        if len(group) > 1:
+            yield group
+        else:
+            singles += group
+    if singles:
+        yield singles
+
+
+def _groups(parents: Sequence[Sequence[int]], largest: int) -> Iterator[list[int]]:
+    """The smallest groups of rows that need no row of a later group. Only a cycle makes one of several rows."""
+    order = list(_parents_first(parents))
+    ranks = {row: rank for rank, row in enumerate(order)}
+    begin = needed = 0
+    for rank, row in enumerate(order):
+        needed = max([needed, *(ranks[parent] for parent in parents[row])])
+        if rank >= needed or rank + 1 - begin == largest:
+            yield order[begin : rank + 1]
+            begin = rank + 1
+
+
+def _parents_first(parents: Sequence[Sequence[int]]) -> Iterator[int]:
+    """All rows, by a depth-first search. It has its own stack, because a chain may be as long as the batch."""
+    seen: set[int] = set()
+    for start in range(len(parents)):
+        path = [] if start in seen else [start]
+        while path:
+            seen.add(path[-1])
+            if unseen := [parent for parent in parents[path[-1]] if parent not in seen]:
+                path.append(unseen[0])
+            else:
+                yield path.pop()

@@ -5,23 +5,23 @@ from __future__ import annotations
 from functools import partial
 
 from ... import applications
-from ...output.console import Console
 from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaReader
 from .table import TargetTable, ask
 
 
-def warn_of_restart(table: TargetTable, console: Console) -> None:
-    """Advise a restart if the application keeps this table in memory. Raises Error."""
+def restart_warning(table: TargetTable) -> str:
+    """The advice to restart if the application keeps this table in memory; otherwise "". Raises Error."""
     session = table.session
 
     def overlooks(application: applications.Application) -> bool:
         return application.uses(session.database) and application.caches(fold(table.name))
 
     if not any(map(overlooks, applications.ALL)):  # other imports need no query
-        return
+        return ""
     tables = [name for kind, name, _ in SchemaReader(partial(ask, session)).names() if kind == "table"]
     application = applications.by_tables(tables, session.network.application)
-    if application is not None and overlooks(application):
-        restart = application.how_to_restart_all()
-        console.warning(f"{application.title} {application.in_memory}. Right after the import, {restart}")
+    if application is None or not overlooks(application):
+        return ""
+    restart = application.how_to_restart_all()
+    return f"{application.title} {application.in_memory}. If this import has changed a row, {restart}"

@@ -14,7 +14,7 @@ from typing import Any, NoReturn, TypeVar
 from ...driver.bulk.batch import Rejected, most_rows
 from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ...driver.bulk.pack import Pack
-from ...driver.bulk.self_references import ORPHAN, Reference
+from ...driver.bulk.self_references import SelfReference
 from ...driver.sessions.large_loads import LoadStopped
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, Error, IntegrityError, LocalProtocolError, Outcome, Partial
@@ -22,7 +22,7 @@ from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold, quoted
 from ...wording import counted
-from .application import warn_of_restart
+from .application import restart_warning
 from .index_pages import IndexPages
 from .json_records import UnknownKeys
 from .records import Record
@@ -39,10 +39,7 @@ Take = Callable[[int, bool], Chunk | None]
 
 Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 
-ORDER_ADVICE = (
-    "If the order of the rows is the cause, put the parents first, "
-    "or use `.import` in a transaction that begins with `PRAGMA defer_foreign_keys=ON`."
-)
+ORDER_ADVICE = "If the order of the rows is the cause, put the parents first, or see `man dqshell-data`."
 
 
 class Loading:
@@ -71,7 +68,7 @@ class Loading:
         # Rejected records, each with the number of rows that must be settled before it is reported.
         self._waiting: deque[tuple[int, Rejected]] = deque()
         self._has_read_all = False
-        self._references: Sequence[Reference] = ()  # the foreign keys of a table that refers to itself
+        self._references: Sequence[SelfReference] = ()
 
     def create_table(self, statement: str) -> None:
         """Create a table whose columns are named by the first record. Raises Error with advice for resuming.
@@ -105,10 +102,10 @@ class Loading:
         make_bulk = partial(
             Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
         )
-        self._references = table.references(rows.names)
+        self._references = table.self_references(rows.names)
         bulk = make_bulk(references=self._references)
         bulk.check()
-        warn_of_restart(table, console)
+        warning = restart_warning(table)
         self.bulk = bulk
         columns = list(bulk_options.get("columns", ()))
 
@@ -132,6 +129,8 @@ class Loading:
                 self.bulk.flush()
         finally:
             progress.finish()
+            if warning and (self.imported or self.bulk.doubtful):
+                console.warning(warning)
 
     def _add(self, chunk: Chunk, rows: RowMaker, widen: Widen) -> None:
         assert self.bulk is not None
@@ -210,7 +209,7 @@ class Loading:
 
     def may_be_out_of_order(self, error: Error) -> bool:
         """Whether a row may have failed only because it refers to one that comes later in the file."""
-        return bool(self._references) and error.reason.startswith(ORPHAN)
+        return bool(self._references) and error.reason.startswith("FOREIGN KEY")
 
     def settle(self) -> None:
         """Report bad records that the next run may skip."""

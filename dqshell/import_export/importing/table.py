@@ -11,7 +11,7 @@ from math import isfinite
 from typing import NamedTuple
 
 from ...driver import Session, Value
-from ...driver.bulk.self_references import Reference
+from ...driver.bulk.self_references import SelfReference
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.literals import identifier
@@ -108,18 +108,14 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
-    def references(self, columns: Sequence[str]) -> list[Reference]:
-        """The foreign keys of rows with these columns, if one refers to the table itself, and they are enforced."""
+    def self_references(self, columns: Sequence[str]) -> list[SelfReference]:
+        """The foreign keys by which rows with these columns refer to each other."""
         places = {fold(name): place for place, name in enumerate(columns)}
-        keys = SchemaReader(partial(ask, self.session)).foreign_keys(self.name)
-        keys = [key for key in keys if key.fits_parent and all(fold(name) in places for name in key.columns)]
-        refers_to_itself = any(fold(key.parent) == fold(self.name) for key in keys)
-        if not refers_to_itself or ask(self.session, "PRAGMA foreign_keys") != [(1,)]:
-            return []
         references = []
-        for key in keys:
-            own_places = [places[fold(name)] for name in key.columns]
-            references.append(Reference(own_places, quoted(key.parent), list(map(quoted, key.parent_columns))))
+        for key in SchemaReader(partial(ask, self.session)).foreign_keys(self.name):
+            child, parent = list(map(fold, key.columns)), list(map(fold, key.parent_columns))
+            if fold(key.parent) == fold(self.name) and places.keys() >= {*child, *parent}:
+                references.append(SelfReference([places[name] for name in child], [places[name] for name in parent]))
         return references
 
 

@@ -18,7 +18,7 @@ AREAS = {
                 "* -_MAX_UNJOINED_ROWS -_SUBQUERY -*._run -*._may_join -*._values -*._take*"
             ),
             "dqshell/driver/bulk/insert.py": (
-                "* -MAX_CAREFUL_BATCH_ROWS -*.check -_SQLITE_ROW -*.add -*.extend -*_if_full"
+                "* -*.check -_SQLITE_ROW -*.add -*.extend -*_if_full"
             ),
             "dqshell/driver/bulk/batch.py": "_ROW_ERRORS Batch.* InsertStatement.run InsertStatement.send",
         },
