@@ -6,8 +6,11 @@ from random import Random
 
 import pytest
 
+from dqshell.applications import by_name
+from tests.cli.program import within
 from tests.facts import Facts
 from tests.history.test_undo import run
+from tests.history.test_undo_steps import typed
 from tests.history.undoing import History, undo_of, undone
 
 MISTAKE, SALE = "UPDATE p SET price = 0", "UPDATE p SET stock = stock - 1"
@@ -147,6 +150,37 @@ def test_a_doubt_tells_the_old_value_and_can_be_overruled(tmp_path):
     history = History(tmp_path, NUMBERS, f"{MISTAKE} WHERE id = 2", SALE)
     assert history.undo(2, partial=True)[:2] == ("in doubt", [Facts("p 2", "price 20")])
     assert history.connection.execute("SELECT * FROM p").fetchall() == [(1, 10, 4), (2, 20, 5)]
+
+
+def test_the_advice_leads_to_the_undo_of_only_the_row_that_was_checked(tmp_path):
+    members = "CREATE TABLE m(id INTEGER PRIMARY KEY, u, team, admin)", "INSERT INTO m VALUES (1,11,1,1), (2,12,1,1)"
+    later = "UPDATE m SET team = 2 WHERE id = 1", "REPLACE INTO m VALUES (2, 13, 1, 0)"
+    history = History(tmp_path, members, "UPDATE m SET admin = 0", later)
+    connection = history.connection
+    with pytest.raises(sqlite3.IntegrityError, match="--partial") as failed:
+        connection.executescript(within("history", "--directory", str(history.home), "--undo", "2").stdout)
+    sql = typed(str(failed.value))
+    with pytest.raises(sqlite3.IntegrityError, match='names it and ends with "in doubt"') as failed:
+        connection.executescript(sql)
+    assert "grep" not in str(failed.value)
+    lines = [line for line in sql.splitlines() if not ("'m 1'" in line and line.endswith("in doubt"))]
+    said, _ = run(connection, lines)
+    assert said == [Facts("m 2", "u 12, team 1, admin 1")]
+    assert connection.execute("SELECT u, team, admin FROM m").fetchall() == [(11, 2, 1), (13, 1, 0)]
+
+
+def test_a_doubt_about_a_wide_row_is_short_and_shows_what_differs(tmp_path):
+    schema = products(more="".join(f", c{number} DEFAULT 'same'" for number in range(50)))
+    [said] = undo_of(tmp_path, schema, MISTAKE, "UPDATE p SET c49 = 'other' WHERE id = 1", partial=True).said
+    assert said == Facts("name 'tea'", "price 10", "c49 'same'", "48 more values")
+
+
+def test_a_doubt_shows_no_secrets(tmp_path, monkeypatch):
+    monkeypatch.setattr("dqshell.history.undo.application_of", lambda _: by_name("lxd"))
+    schema = products(more=", password DEFAULT 'hunter2', token DEFAULT 'hunter3'")
+    later = "UPDATE p SET name = 'chai' WHERE id = 1"
+    [said] = undo_of(tmp_path, schema, "UPDATE p SET token = ''", later, partial=True).said
+    assert ("name 'tea'" in said, "hunter" in said) == (True, False)
 
 
 def test_a_sale_between_two_mistakes_stays(tmp_path):

@@ -107,7 +107,7 @@ class History:
         assert self.connection.execute("SELECT name FROM temp.sqlite_master").fetchall() == []
         if succeeded:
             return End("undone", said, sorted(changes))
-        sure = [line for line in lines if not line.endswith("in doubt")]  # as the manual advises
+        sure = [line for line in lines if not line.endswith("in doubt")]
         is_doubt = sure != lines and run(self.connection, sure)[1]
         return End("in doubt" if is_doubt else "refused", said, sorted(changes))
 

@@ -36,7 +36,7 @@ from .later import Later
 from .merges import Merges
 from .parents import Parents
 from .plan import make_plan
-from .rehearsal import find_advice, succeeds
+from .rehearsal import CHECK_EACH_ROW, find_advice, succeeds, without_doubts
 from .result import with_advice
 from .rows import Span, Undone, read_undone
 from .script import FINDS_MERGED, UndoScript
@@ -50,11 +50,17 @@ _log = Logger(__name__)
 def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
     """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
     lines = _write_script(log, undone, partial=partial, may_merge=partial)
+    sure = without_doubts(lines)
+    has_doubts = partial and len(sure) < len(lines)
+    if not (has_doubts or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
+        return lines
     # A trigger or a constraint may reject an old value beside a later one. That must not cost the other rows.
-    if FINDS_MERGED in lines and not _would_succeed(log, undone, lines):
+    if FINDS_MERGED in lines:
         plain = _write_script(log, undone, partial=True, may_merge=False)
         if _would_succeed(log, undone, plain):
             return plain
+    if has_doubts and _would_succeed(log, undone, sure):
+        return with_advice(lines, CHECK_EACH_ROW)
     return lines
 
 
@@ -85,8 +91,9 @@ def _write_script(log: Log, undone: Undone, *, partial: bool, may_merge: bool) -
             len(plan.changed),
             len(plan.conflicts),
         )
-        parents = Parents(identity, present, application_of(undone.tables))
-        merges = Merges(plan, present, later, is_on=may_merge)
+        application = application_of(undone.tables)
+        parents = Parents(identity, present, application)
+        merges = Merges(plan, present, later, application, is_on=may_merge)
         checks = Checks(plan, present, identity, parents, merges, partial=partial)
         return list(UndoScript(plan, present, checks, merges, partial=partial).lines())
 

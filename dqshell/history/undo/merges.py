@@ -17,9 +17,11 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import NamedTuple
 
+from ...applications import Application
 from ...render.literals import identifier
-from ..changes import Change, changed_columns
-from ..lines import shown_value
+from ...wording import counted
+from ..changes import UPDATE, Change, changed_columns
+from ..lines import masked, shown_value
 from .current_schema import CurrentTable, Present
 from .identity import marks_of
 from .later import Later
@@ -27,6 +29,8 @@ from .parents import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, label, only, values_of
+
+_MAX_SHOWN_VALUES = 4  # of the columns that would be set back, and again of the others
 
 
 class Merge(NamedTuple):
@@ -44,7 +48,10 @@ def is_merged(table: CurrentTable, row: UndoneRow) -> str:
 class Merges:
     """Finds the `rows` of a plan that may be merged with later changes, and writes the conditions for that."""
 
-    def __init__(self, plan: UndoPlan, present: Present, later: Later, *, is_on: bool) -> None:
+    def __init__(
+        self, plan: UndoPlan, present: Present, later: Later, application: Application | None, *, is_on: bool
+    ) -> None:
+        self._application = application
         self._present = present
         self._later = later
         self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
@@ -104,12 +111,29 @@ class Merges:
         signs = " OR ".join(self._signs_of_identity(table, row, column)) or "0"
         may_be_another = f"{merged} AND NOT {exists(table.name, f'{has_key(table, row)} AND ({signs})')}"
         if self._later_changes(row):
-            old = only(row.before, columns)
-            values = ", ".join(f"{identifier(name)} {shown_value(value)}" for name, value in old.items())
+            values = self._old_values_in_words(table, row)
             why = f"the log cannot tell whether it is still the row that had {values}, or another with its id"
             yield Check(why, may_be_another, is_doubt=True)
         else:
             yield Check(too_late, may_be_another)
+
+    def _old_values_in_words(self, table: CurrentTable, row: UndoneRow) -> str:
+        """The old values by which a person can tell whether a row is still the same, without secrets."""
+        change = Change(row.table, UPDATE, row.key, row.before, row.after)
+        if self._application:
+            change = masked(change, self._application)
+        old = only(change.before, table.columns.keys() - set(table.keys))
+        set_back = [name for name in old if name in self.rows[row].columns]
+        others = [name for name in old if name not in set_back]
+        # What differs now comes first, or another row could agree with all that is shown of a wide one.
+        changed = _updated_by(self._later_changes(row).values())
+        marks = {name for mark in marks_of(table, old) for name in mark}
+        others.sort(key=lambda name: (name not in changed, name not in marks))
+        shown = only(old, others[:_MAX_SHOWN_VALUES] + set_back[:_MAX_SHOWN_VALUES])
+        text = ", ".join(f"{identifier(name)} {shown_value(value)}" for name, value in shown.items())
+        if left_out := len(old) - len(shown):
+            text += f" and {counted(left_out, 'more value')}"
+        return text
 
     def _signs_of_identity(self, table: CurrentTable, row: UndoneRow, column: str) -> Iterator[str]:
         """Yield conditions on a row, each of which shows that it is still the same one."""

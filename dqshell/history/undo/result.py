@@ -29,6 +29,7 @@ from .terms import (
 _FAILED = "nothing was undone: see the list above"
 _NOTHING_TO_UNDO = "nothing was undone: each row is listed above, or has its old values already"
 _SCHEMA_DIFFERS = "nothing was undone: the tables or triggers differ from those in the data directory"
+_IS_NOTHING_RESTORED = "old.what IS NULL"  # see `verdict`
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
@@ -195,7 +196,7 @@ class ResultCheck:
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
         if self._partial:
-            yield _verdict_trigger(_NOTHING_TO_UNDO, "old.what IS NULL")
+            yield _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED)
             yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE NOT {self._has_restored()};"
         else:
             yield _verdict_trigger(_FAILED)
@@ -213,9 +214,15 @@ class ResultCheck:
 
 
 def with_advice(lines: Sequence[str], advice: str) -> list[str]:
-    """Add a sentence to the message with which a whole undo fails."""
-    plain = _verdict_trigger(_FAILED)
-    return [_verdict_trigger(f"{_FAILED}. {advice}") if advice and line == plain else line for line in lines]
+    """Add a sentence to the message with which an undo fails."""
+    if not advice:
+        return list(lines)
+    message = f"{_FAILED}. {advice}"
+    advising = {
+        _verdict_trigger(_FAILED): _verdict_trigger(message),
+        _verdict_trigger(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED): _verdict_trigger(message, _IS_NOTHING_RESTORED),
+    }
+    return [advising.get(line, line) for line in lines]
 
 
 def _verdict_trigger(message: str, condition: str = "1") -> str:
