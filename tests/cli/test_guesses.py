@@ -24,7 +24,7 @@ def run(cluster, database, tmp_path, monkeypatch):
         words = shlex.split(line.replace("DB", database).replace("NODE", cluster.addresses[0]))
         return within(*words, stdin=stdin, DQSHELL_SERVERS=cluster.addresses[0], XDG_STATE_HOME=str(tmp_path), **more)
 
-    assert run("DB 'CREATE TABLE books (title)'").code == 0
+    assert run("DB 'CREATE TABLE books (title)'", DQSHELL_CREATE="").code == 0  # so that the name is remembered
     return run
 
 
@@ -63,7 +63,7 @@ def test_the_line_that_is_named_works(guess, line, run, cluster, database):
     [("transfer --to a.invalid:9001", "transfer a.invalid:9001"), ("shop restore copy.db", "restore copy.db shop")],
 )
 def test_the_line_that_is_named_means_the_same(guess, line):
-    assert within(*guess.split()).stderr.endswith(f"hint: Type: dqshell {line}\n")
+    assert within(*guess.split(), DQSHELL_DATABASE="shop").stderr.endswith(f"hint: Type: dqshell {line}\n")
 
 
 @pytest.mark.parametrize(

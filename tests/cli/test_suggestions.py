@@ -77,6 +77,7 @@ def user(cluster, database):
     user = User(cluster, database)
     Path("config.toml").write_text(f"[clusters.prod]\nservers = '{cluster.addresses[0]}'\n")
     user.variables["DQSHELL_CONFIG"] = "config.toml"
+    user.variables["DQSHELL_CREATE"] = ""  # so that the name of the database is remembered
     assert user.types("DATABASE", f"{BOOKS} CREATE INDEX by_year ON books (year);").code == 0
     return user
 
@@ -195,6 +196,8 @@ def test_a_backup_is_verified(user):
 @pytest.mark.parametrize("guess", ["snapshot restore old.db", "DATABASE restore old.db", "restor old.db DATABASE"])
 def test_a_backup_is_restored(guess, cluster, database):
     user = User(cluster, database)
+    if guess.startswith("DATABASE"):  # only a known one is recognized there
+        user.variables["DQSHELL_DATABASE"] = database
     user.obeys(guess, "--yes")
     assert user.types("DATABASE QUERY").stdout == "Emma|1815\n"
 
@@ -275,6 +278,9 @@ def test_tab_is_set_up(guess, user, monkeypatch):
         *each("{member update,role remove,move} NODE"),
         *each("{top,alarm disarm,snapshot list,user add bob,stop sandbox,show backup new.db,check books.sql}"),
         *each("DATABASE {old.db,books.csv,.dump --file books.sql}"),
+        *each("{rolling-restart --exec true,transfer,drain} --{server,serv} NODE"),
+        *each("{test restore old.db,test import books.csv,lint books.sql,lint missing.sql}{, --json}"),
+        *each("remote {2,NODE}"),
         "nodes -o yaml",
         "export DATABASE books -o new.csv --no-header",
         "backup DATABASE --input old.db",

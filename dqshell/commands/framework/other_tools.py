@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Container, Sequence
+from collections.abc import Callable, Container, Sequence
 from itertools import pairwise
 
 from ...wording import mistyped
-from .catalog import COMMANDS
+from .catalog import COMMANDS, Action
 from .options import is_address, is_to_be_run
 from .unknown_words import FOREIGN_COMMANDS, probable_command
 
@@ -68,8 +68,11 @@ _HOST = ("-h", "-H", "--host", "--hostname")
 _PORT = ("-p", "-P", "--port")
 
 
-def our_command(words: Sequence[str]) -> list[str]:
-    """The command and arguments that these words probably stand for; empty if there is no good guess."""
+def our_command(words: Sequence[str], databases: Callable[[], Sequence[str]] = list) -> list[str]:
+    """The command and arguments that these words probably stand for; empty if there is no good guess.
+
+    A guess writes to the first word only if it is one of the `databases`: `test restore x.db` may name none.
+    """
     if ours := our_phrase(words):
         return ours
     first, *rest = words
@@ -86,17 +89,28 @@ def our_command(words: Sequence[str]) -> list[str]:
         from ...backups.compressed import is_sqlite_file
 
         return ["backup", "--verify", rest[-1]] if is_sqlite_file(rest[-1]) else []
-    return _as_sql(*words) or _as_command(*words)
+    ours = _as_sql(*words) or _as_command(*words)
+    if first in ours and _may_create_database(ours) and first not in databases():
+        return []
+    return ours
+
+
+def _may_create_database(words: Sequence[str]) -> bool:
+    if words[0] in COMMANDS:
+        return Action.CREATE in COMMANDS[words[0]].may
+    return "--read" in words
 
 
 def _as_sql(first: str, second: str, *rest: str) -> list[str]:
     """A database and what is to be run on it, if the words seem to mean that."""
     if all(file.endswith(".sql") for file in (second, *rest)):
-        scripts = [word for file in (second, *rest) for word in ("--read", file)]
+        scripts = _as_scripts([second, *rest])
         if first in _RUNS_SCRIPT:  # run migration.sql
             return [DATABASE, *scripts]
         return [] if probable_command(first) else [first, *scripts]  # shop migration.sql
     if first in _RUNS_SQL:  # query shop "SELECT 1"
+        if rest and all(file.endswith(".sql") for file in rest):  # run shop migration.sql
+            return [second, *_as_scripts(rest)]
         return [second, *rest]
     if first in _DOT_COMMANDS:  # schema shop
         first, second = second, first
@@ -109,6 +123,10 @@ def _as_sql(first: str, second: str, *rest: str) -> list[str]:
     return []
 
 
+def _as_scripts(files: Sequence[str]) -> list[str]:
+    return [word for file in files for word in ("--read", file)]
+
+
 def _as_command(first: str, second: str, *rest: str) -> list[str]:
     """One of our commands and its arguments, if the words seem to mean that."""
     if first in _LOOKS:
@@ -118,6 +136,8 @@ def _as_command(first: str, second: str, *rest: str) -> list[str]:
         return ["kube", "get", second, *rest] if first == "get" else []
     if meant := probable_command(first):
         is_mistyped = first not in FOREIGN_COMMANDS and bool(mistyped(first.lower(), [meant]))
+        if meant == "remove" and set(first.lower()) - set(meant):  # `remote` is another word, and a removal is final
+            return []
         # Other tools have other arguments, except for a node, as in `cordon 2`.
         names_node = meant in ("drain", "transfer", "undrain") and second not in ("on", "off")
         return [*meant.split(), second, *rest] if is_mistyped or names_node else []

@@ -130,11 +130,17 @@ class Command(click.Command):
             return [*before, "--format", *behind]
         return []
 
+    @property
+    def takes_a_node(self) -> bool:
+        return any(argument.type.name in ("NODE", "VOTER", "ADDRESS") for argument in self.positional)
+
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         known = [flag for option in self.options for flag in option.opts]
         near = mistyped(flag, known)
         if not near and len(flag) > 2 and flag != "--dir":  # an abbreviation, but --dir may name a place to write
             near = [name for name in known if name.startswith(flag)]
+        if self.takes_a_node:  # `--server NODE` may mean that node, and with --servers, all would be restarted
+            near = [name for name in near if not name.startswith("--server")]
         if flag in ("-s", "--servers") and "--cluster" in known:
             advice = f"This command reads a node's files, not a server. `{command} --help` explains it."
         elif flag in ("-o", "--output") and "--execute" in known:

@@ -77,21 +77,22 @@ def _may_mean_something_else(typed: Sequence[str], mended: Sequence[str]) -> boo
         return any(is_no_sql(word) for word in statements if not word.startswith("-"))
     # With -s in place of its --host, a rolling restart would restart all nodes. etcdctl's --endpoints is unambiguous.
     has_guessed_servers = "-s" in added and not any(word.startswith("--endpoints") for word in typed)
-    return has_guessed_servers and _takes_a_node(COMMANDS[name].load())
+    return has_guessed_servers and COMMANDS[name].load().takes_a_node
 
 
 def mistaken_words(
-    words: Sequence[str], typed: Sequence[str], usual_database: Callable[[], str]
+    words: Sequence[str], typed: Sequence[str], databases: Callable[[], Sequence[str]]
 ) -> ConfigurationError | None:
     """The error for words that are not a database and SQL, if they probably mean something else.
 
-    `typed` is the whole command line, whose options stay in the line that is suggested.
+    `typed` is the whole command line, whose options stay in the line that is suggested. `databases` looks up
+    those that the user may mean.
     """
-    better = our_command(words)
+    better = our_command(words, databases)
     first, second = words[:2]
     message = f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL"
     if not better:
-        if os.path.isfile(second):
+        if os.path.isfile(second) or second.endswith(".sql"):
             advice = "--read runs a script, import loads a table, and restore loads a backup."
             return ConfigurationError(message, advice=advice)
         names_command = first in FOREIGN_COMMANDS or probable_command(first) or second in COMMANDS
@@ -104,8 +105,8 @@ def mistaken_words(
         options.remove(word)
     line = _repaired_or_help([*reversed(options), *better], _MAX_REPAIRED_MISTAKES) or better
     # A guess at the database is only harmless for a command that changes nothing.
-    if better[0] in ("backup", "compare"):
-        line = [usual_database() if word == DATABASE else word for word in line]
+    if better[0] in ("backup", "compare") and DATABASE in line and len(names := databases()) == 1:
+        line = [names[0] if word == DATABASE else word for word in line]
     return ConfigurationError(message, advice=f"Type:\n  {exact_command('dqshell', *line)}")
 
 
@@ -256,7 +257,7 @@ def _is_an_argument(command: Command, name: str) -> bool:
         return name in _ALIASES["read" if command.changes else "output"]
     if name in _NEXT_LEADER:
         return command.name == "transfer"
-    return name in _NODE and _takes_a_node(command)
+    return name in _NODE and command.takes_a_node
 
 
 def _our_options(name: str, value: str) -> tuple[list[str], str]:
@@ -301,10 +302,6 @@ def _flags_named(command: Command, names: Sequence[str]) -> list[str]:
 
 def _begins_with_database(command: Command) -> bool:
     return "DATABASE" in command.arguments.partition(" ")[0]
-
-
-def _takes_a_node(command: Command) -> bool:
-    return any(argument.type.name in ("NODE", "VOTER", "ADDRESS") for argument in command.positional)
 
 
 def _are_servers(word: str) -> bool:

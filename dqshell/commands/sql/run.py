@@ -263,20 +263,20 @@ def _check_for_a_command(call: Call, words: Sequence[str]) -> None:
 
         if words[0] in ("completion", "completions"):
             raise ConfigurationError(f"{words[0]!r} is not a command", advice=how_to_complete(words[1]))
-        error = mistaken_words(words, call.values["typed"], lambda: _usual_database(call))
+        error = mistaken_words(words, call.values["typed"], lambda: _usual_databases(call))
     if error is not None:
         raise error
 
 
-def _usual_database(call: Call) -> str:
-    """For a suggested line: the configured database, or the only one that is known of the cluster, or a placeholder."""
+def _usual_databases(call: Call) -> list[str]:
+    """For a suggested line: the configured database, or else those that are known of the cluster."""
     names = [call.database] if call.database else []
     if not names:
         with suppress(Error):
             search = Search(call.target.addresses, call.target.network, cluster=call.target.cluster)
             with search.run(_LEADER_SEARCH_SECONDS, at_most=_LEADER_SEARCH_SECONDS):
                 names = call.known_databases().names(search.members)
-    return names[0] if len(names) == 1 else "DATABASE"
+    return names
 
 
 def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
