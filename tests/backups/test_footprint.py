@@ -194,6 +194,17 @@ def test_the_usual_case_does_exactly_this(line: str, expected: set[Action], site
     assert (done.code, set(actions)) == (0, expected), done
 
 
+def test_the_rarer_effects_of_add_and_remove_are_declared(site: Site) -> None:
+    site.record("-e 'SELECT 1'")
+    for line, expected in (
+        ("add {leader} --role standby --yes --force", LEADERSHIP),
+        ("drain {leader} --yes --force", WEIGHT),
+        ("remove {leader} --yes --force", WEIGHT),
+    ):
+        done, actions = site.record(line)
+        assert (done.code, expected in actions, set(actions) - declared(site.words(line))) == (0, True, set()), done
+
+
 @whole_names
 @pytest.mark.parametrize("is_configured", [True, False])
 @pytest.mark.parametrize(

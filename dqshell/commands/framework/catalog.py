@@ -115,9 +115,10 @@ _ENTRIES = (
         short="tr",
         may=_HANDING_OVER,
     ),
-    CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", short="ad", may={Action.ROLE}),
+    # For a node that is a member already, `add --role` does what `assign` does. Both `add` and `remove` end a drain.
+    CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", short="ad", may=_DRAINING),
     CommandEntry(
-        "Maintain", "remove", "cluster.membership", "remove a node from the cluster", short="rem", may=_TAKING_A_VOTE
+        "Maintain", "remove", "cluster.membership", "remove a node from the cluster", short="rem", may=_DRAINING
     ),
     CommandEntry(
         "Maintain",

@@ -57,8 +57,8 @@ def export(
     Afterwards, it prints the steps that remain for you to do. The manifests include Secrets, so only the files' owner
     can read them.
 
-    Objects that a controller creates, such as the pods of a Deployment, are left out, and so are built-in objects. With
-    -n, the export includes the volumes, CustomResourceDefinitions and classes that the namespace needs.
+    The manifests leave out built-in objects, and those that a controller can create again, such as the pods of a
+    Deployment. With -n, they include the volumes, CustomResourceDefinitions and classes that the namespace needs.
 
     Exits with 1 if an object cannot be exported completely, for example because it is encrypted.
 

@@ -22,7 +22,7 @@ def kube(call: Call, *words: str) -> None:
     """Work with Kubernetes' objects in the datastore of MicroK8s or Canonical Kubernetes. No API server is needed.
 
     Commands that only read also take --directory, so they work when the cluster is dead. Resources, their short names,
-    -n, -A and -o are as in kubectl.
+    -n and -A are as in kubectl.
 
     Examples:
       sudo dqshell -C microk8s kube top

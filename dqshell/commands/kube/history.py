@@ -57,7 +57,7 @@ def history(
 
     The newest change comes last. A running cluster has only the changes since its last compaction, which is some
     minutes. To look further back, name a node's data directory or an archive with --directory. Times are taken from the
-    renewals of Kubernetes' leases.
+    renewals of Kubernetes' leases, or from the object itself.
 
     Examples:
       sudo dqshell -C microk8s kube history deploy web -n shop

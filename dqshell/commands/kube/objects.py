@@ -34,7 +34,9 @@ _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printin
 @click.argument("names", type=Kind("NAME"), nargs=-1)
 @options.namespace_option
 @options.all_namespaces_option
-@click.option("-o", "--output", type=one_of("yaml|json|name|wide"), help="the output format, as in kubectl")
+@click.option(
+    "-o", "--output", type=one_of("yaml|json|name|wide"), help="as in kubectl, but wide adds revision and size"
+)
 @click.option("--show-managed-fields", is_flag=True, help="keep managedFields in YAML and JSON")
 @options.secrets_option
 @options.database_option

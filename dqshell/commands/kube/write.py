@@ -71,8 +71,9 @@ def delete(call: Call, *words: str) -> Result:
 def undelete(call: Call, *words: str) -> Result:
     """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses admission.
 
-    Everything that was deleted with the object comes back, too: the contents of a namespace, the objects of a
-    CustomResourceDefinition, the objects that it owned, and the volumes of claims.
+    What was deleted with the object comes back, too: the contents of a namespace, the objects of a
+    CustomResourceDefinition, the objects that it owned, and the volumes of claims. Pods that have a controller are
+    created again by it.
 
     A running cluster keeps a deleted object only until its next compaction, which is some minutes. After that, use
     --directory.
@@ -81,8 +82,7 @@ def undelete(call: Call, *words: str) -> Result:
       sudo dqshell -C microk8s kube undelete pvc data -n shop
       sudo dqshell -C microk8s kube undelete namespace shop --directory /backup/microk8s
 
-    Volumes get the reclaim policy Retain. Objects keep their uid, and those that exist now are not changed. Pods are
-    created again by their controllers.
+    Volumes get the reclaim policy Retain. Objects keep their uid, and those that exist now are not changed.
     """
     directory = options.chosen_path(call)
     with options.cluster_table(call) as kine:
@@ -122,10 +122,10 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 @dry_run_option
 @show_options
 def restore(call: Call, file: str, *, namespace: str | None) -> Result:
-    """Restore all objects to their state in FILE, while Kubernetes runs. This bypasses admission and finalizers.
+    """Restore objects to their desired state in FILE, while Kubernetes runs. This bypasses admission and finalizers.
 
     FILE is a backup made by dqshell or by `microk8s dbctl backup`, a node's data directory, or an archive. Objects that
-    are not in FILE are deleted.
+    are not in FILE are deleted, except for nodes, volumes that may hold data, and what Kubernetes removes by itself.
 
     Examples:
       sudo dqshell -C microk8s kube restore backup.db --dry-run
