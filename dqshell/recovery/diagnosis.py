@@ -31,6 +31,11 @@ UNCHECKED = "unchecked"
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
+_UNLESS_ALONE = (
+    "The lost entries may have added voters. If the cluster has other voters, do not start this node, because it "
+    "would lead alone. Start the others, remove it from the cluster, and add a new node."
+)
+
 
 @dataclass(frozen=True)
 class Diagnosis:
@@ -146,6 +151,11 @@ class Diagnostician:
         """Whether the files show who votes, and which node this is. Unreadable entries may have added members."""
         return self._member is not None and not (self._directory.lost or self._directory.dropped)
 
+    @property
+    def _would_lead_alone(self) -> bool:
+        """Whether the entries that can be read list no other voter."""
+        return self._is_needed and sum(member.role == VOTER for member in self._directory.members) <= 1
+
     @cached_property
     def _verdict(self) -> str:
         """One sentence on what happens if the node is started as it is."""
@@ -186,9 +196,11 @@ class Diagnostician:
         return self._diagnose_closed_segment(finding)
 
     def _start_advice(self) -> str:
-        """Advice to start the node: immediately if it is needed for a majority."""
+        """Advice to start a node that has lost something, and so should not decide an election."""
+        if self._would_lead_alone:
+            return f"{_UNLESS_ALONE} If there are no others, start this node."
         if self._is_needed:
-            return "Start this node."
+            return "Start this node after the other members."
         return "Start this node when the other members have a leader."
 
     def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
@@ -269,6 +281,11 @@ class Diagnostician:
             extend = shell_command("truncate", "-s", "+8M", finding.file)
             missing = f"{entries(finding.first, finding.last).capitalize()} and all that follows are missing."
             advice = "Copy it again from the stopped node. Or, to continue without these entries:"
+            if self._would_lead_alone:
+                advice = (
+                    "Copy it again from the stopped node. The rest applies only if you cannot. "
+                    f"{_UNLESS_ALONE} If there are no others, you can continue without these entries:"
+                )
             return Diagnosis(finding, f"{self._verdict} {missing}", advice, [extend], extends=True)
         # Only damage to the very last entry can come from a write that was cut short.
         if finding.first < finding.last or finding.at == 0:

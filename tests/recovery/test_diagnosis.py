@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import os
 import re
 import shlex
 from pathlib import Path
@@ -84,6 +85,26 @@ def test_damage_that_hides_the_other_voters_makes_a_recovery_the_last_resort(fre
     said = " ".join(within("inspect", str(segment.parent)).stdout.split())
     assert said == Facts("If other nodes have a leader", "remove it", "only if", "dqshell recover")
     assert "no majority" not in said
+
+
+def test_a_node_whose_empty_segment_hides_the_other_voters_is_removed(fresh_cluster) -> None:
+    cluster = fresh_cluster()
+    servers = "-s", ",".join(cluster.addresses), "--wait", "60"
+    cluster.stop(1)
+    [segment] = Path(cluster.nodes[0].home).glob("0000000000000002-*")
+    os.truncate(segment, 0)
+    done = within("inspect", str(segment.parent))
+    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("do not start", "lead alone", "remove it"))
+    assert within(*servers, "remove", "--yes", cluster.addresses[0]).code == 0
+
+
+@pytest.mark.parametrize("members", [ONE, THREE])
+def test_a_cut_off_segment_may_hide_the_other_voters(tmp_path: Path, members) -> None:
+    home = Home(tmp_path)
+    home.snapshot(4, members=members)
+    os.truncate(home.opened(1, 5, 7), 6000)
+    code, said = inspected(home)
+    assert (code, said, "lead alone" in said) == (1, Facts("Copy it again", "truncate"), members == ONE)
 
 
 def test_a_node_is_not_called_removed_if_damage_may_hide_its_addition(home: Home) -> None:
