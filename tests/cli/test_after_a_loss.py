@@ -368,3 +368,10 @@ def test_recover_says_when_the_servers_must_change(tmp_path: Path, servers: str,
     steps = [line for line in done.stdout.splitlines() if "no remaining node" in line]
     expected = [Facts("Add n1.invalid:9", "DQSHELL_SERVERS"), Facts("Add n1.invalid:9", "servers", "prod", config)]
     assert steps == (expected if is_outdated else [])
+
+
+def test_a_database_that_a_lone_first_node_lacks_may_be_lost(fresh_cluster: ClusterFactory) -> None:
+    [first] = fresh_cluster(1).addresses
+    with nobody() as second:
+        done = within("-s", f"{first},{second}", "health", "--write", "shop")
+    assert (done.code, done.stderr) == (7, Facts("no database 'shop'", "lists only itself", "lost its data"))

@@ -13,6 +13,7 @@ from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ..planning.known_databases import is_there
 from ..planning.policy import Policy
+from ..status.absences import about_lone_first_node
 from ..status.node import View
 from ..status.target import Target
 
@@ -40,7 +41,9 @@ def prove_write(
             kind = identify(connection)
         if view.leader and not is_there(database, view, target.network, Policy(databases=known)):
             others = which_databases(known.names(view.leader.members), database)
-            advice = f"Nothing was ever created in the database {database!r}. {others}"
+            advice = f"On {leader}, which leads, it is missing or empty. {others}"
+            if doubt := next(about_lone_first_node(view), None):
+                advice = str(doubt)
             raise Refused(f"there is no database {database!r}", advice=advice)
         to_check = None if view.leader else known  # the session checks the name when it has found a leader
         with target.session(database, listener, readonly=readonly, create=False, databases=to_check) as session:

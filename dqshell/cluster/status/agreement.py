@@ -132,7 +132,8 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
         return None  # its list may be the right one
     text, step = "thinks it is a member, but was removed", "stop it, and move its data aside"
     if doubt := doubt_about_leader(view):
-        step = f"{doubt} Otherwise, {step}"
+        text = f"thinks it is a member, but {authority.address} does not list it"
+        step = f"Perhaps it was removed. {doubt} Otherwise, stop {node.address}, and move its data aside"
     if view.application is not None and view.application.takes_in_again:
         remove = view.application.how_to_remove(view.names().get(node.address, ""), node.address, is_lost=False)
         text = f"was removed, but {view.application.title} will add it again"
