@@ -422,3 +422,14 @@ def test_an_evacuation_that_has_ended_during_a_wait_is_not_remembered(lxd, monke
     assert lxd.run("db.bin", "UPDATE nodes SET state = 0").code == 0
     wait_until_online(target.addresses, target, Listener())
     assert not observer.look_with_leader().nodes[0].is_evacuated
+
+
+@pytest.mark.slow
+def test_a_vote_that_an_evacuation_has_cost_is_to_be_restored(lxd):
+    node = lxd.follower
+    with Connection.connect(lxd.run("leader").stdout.strip()) as leader:
+        ids = {member.address: member.id for member in leader.cluster()}
+        leader.remove(ids[node])
+    assert lxd.run("db.bin", "UPDATE nodes SET state = 2 WHERE name = 'm4'").code == 0
+    done = lxd.run(*LXD, "rolling-restart", "--dry-run")
+    assert (done.code, done.stderr) == (7, Facts("lxc cluster restore m4")), done

@@ -15,6 +15,7 @@ from ...planning.approval import Approval, Scope
 from ...planning.differences import Change
 from ...planning.plan import Members, Plan
 from ...readiness.application import wait_until_online
+from ...status.absences import how_a_vote_returns
 from ...status.quorum import Member
 from ...status.quorum_check_result import IF_CUT_OFF
 from ..drain import perhaps_shutting_down
@@ -94,7 +95,13 @@ class Planner:
                 done.append(turn.address)
         wanted = set(state.named or [one.address for one in members])
         self._put_in_order(members, wanted.difference(done, self.absent))
-        return foresee(members, state.order, done, self._earlier_checks(), self.lead_once)
+        try:
+            return foresee(members, state.order, done, self._earlier_checks(), self.lead_once)
+        except Refused as error:
+            lacks_a_voter = sum(one.role == VOTER for one in members) < 3  # LXD 6 demotes an evacuated member
+            if lacks_a_voter and (way_back := how_a_vote_returns(self._admin.view)):
+                raise error.amended(advice=way_back) from None
+            raise
 
     def next_drain(self) -> tuple[Member, Plan]:
         """The node whose turn it is, and the plan to drain it as the cluster is now."""
