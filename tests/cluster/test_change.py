@@ -388,7 +388,8 @@ def test_who_cannot_get_the_data_may_have_a_limit(
     spare = AssignStep(4711, cluster.addresses[0], VOTER)
     with pytest.raises(Error) as caught:
         carry_out(Plan(members(cluster), [spare]), target_of(cluster, wait=0.1), Notices(), force=True)
-    assert ("500 MiB" in caught.value.advice) == kind.may(REFUSES_LARGE_MESSAGES)
+    has_given_up = isinstance(failure, AdministrationFailed)
+    assert ("500 MiB" in caught.value.advice) == (has_given_up and kind.may(REFUSES_LARGE_MESSAGES))
 
 
 @pytest.mark.timing

@@ -255,7 +255,7 @@ def marked(members: list[Member], *ids: int) -> list[Member]:
         ),
         (
             add(three(), 9, "n9.invalid:1", VOTER, online=False),
-            ["n9.invalid:1 does not answer", Facts("n9.invalid:1", "cannot catch up")],
+            [Facts("n9.invalid:1 does not answer", "cannot catch up")],
         ),
         (drain(three(dead=3), three()[1]), [Facts("quorum", "lost", "n3.invalid:1 does not answer")]),
         (

@@ -18,6 +18,7 @@ from ...errors import (
     Error,
     Interrupted,
     MembershipChanging,
+    NoAnswer,
     NoLeader,
     OperationalError,
     OutcomeUnknown,
@@ -87,6 +88,7 @@ class MemberChange:
         self._check = check
         self._observer = Observer(target, listener, awaited)
         self._accepted = False
+        self._has_retried = False
         self._doubt: OutcomeUnknown | None = None
         self._cause: Error | None = None  # the error of the last request
         self._outdated = ""  # the leader's address, if most voters list other members than it does
@@ -156,7 +158,8 @@ class MemberChange:
         """Send the request to the leader, and note the answer."""
         assert view.leader is not None
         address = view.leader.address
-        if self._doubt:
+        if self._doubt and not self._has_retried:
+            self._has_retried = True
             self._listener.notice(f"no effect so far, retrying: {self._step}")
         try:
             with borrow(self._target.network, address, Connection.cluster) as (connection, members):
@@ -210,7 +213,9 @@ class MemberChange:
         after = f"after {self._observer.countdown.elapsed:.0f} s"
         what = f"not done {after}: {self._step}" if self._is_first else f"a step has timed out {after}"
         kind = type(self._doubt) if self._doubt else TimedOut
-        return kind(f"{what}; {self._progress()}", advice=self._advice_after_timeout(view.leader.address))
+        is_only_late = isinstance(self._doubt, NoAnswer) and not self._accepted
+        progress = "it may still happen" if is_only_late else self._progress()
+        return kind(f"{what}; {progress}", advice=self._advice_after_timeout(view.leader.address))
 
     def _advice_after_timeout(self, leader: str) -> str:
         if self._may_happen and self._if_it_hangs:
@@ -225,7 +230,12 @@ class MemberChange:
             return f"If `{nodes}` keeps showing different lists, {depose}. Then try again."
         if self._may_happen and isinstance(self._step, AssignStep) and self._step.role == VOTER:
             longer = max(_PROMOTION_WAIT_SECONDS, 2 * self._target.patience)
-            return f"The node may still be catching up, so try again with --wait {longer:.0f}. {self._about_the_data()}"
+            # The rarer causes are named when the leader gives up. Until then, a removal has to wait, too.
+            remove = shell_command("dqshell", "remove", "--wait", f"{_PROMOTION_WAIT_SECONDS:.0f}", self._step.address)
+            return (
+                f"The node may still be catching up, so try again with --wait {longer:.0f}. "
+                f"But if it was added with a wrong id, remove it with `{remove}`."
+            )
         if isinstance(self._cause, MembershipChanging):
             return wait
         return "Check the nodes before you try again; --wait allows more time."

@@ -84,7 +84,7 @@ class AddStep:
     unusable: bool = False
 
     def __str__(self) -> str:
-        return f"add {self.address} as a spare, with the id {self.id:x}"
+        return f"add {self.address} as a spare, with the id {self.id:#x}"
 
     def is_done(self, roles: Mapping[int, int]) -> bool:
         return self.id in roles
@@ -185,7 +185,8 @@ class Plan:
         if any(member.id == self.leaves and member.leads for member in self.after):  # an election would follow
             unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
             found += [f"{address} must be restarted before it leads again" for address in unfit]
-        return list(dict.fromkeys(found))
+        explained = {danger.partition(", so ")[0] for danger in found if ", so " in danger}
+        return [danger for danger in dict.fromkeys(found) if danger not in explained]
 
     @property
     def new_voters(self) -> list[Member]:

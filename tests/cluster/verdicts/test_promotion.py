@@ -25,8 +25,8 @@ def test_a_timeout_names_the_step_and_the_way_on_once(simulated, monkeypatch, li
         patch.setattr("dqshell.driver.Connection.assign", hang)
         talk = answer_yes(simulated, line)
     error = talk.said.partition("error: ")[2]
-    assert (talk.code, error) == (5, Facts("try again", "--wait 90"))
-    assert (error.count(f"make <{letter}> a voter"), error.count("--wait")) == (1, 1)
+    assert (talk.code, error) == (5, Facts("try again", "--wait 90", "wrong id", "remove --wait 90"))
+    assert (error.count(f"make <{letter}> a voter"), error.count("15 s")) == (1, 1)
     assert answer_yes(simulated, f"{line} --wait 90").code == 0
     assert simulated.state().roles[letter] == VOTER
 
@@ -45,3 +45,7 @@ def test_no_removal_is_advised_that_would_not_help(simulated):
     simulated.kill("D")
     talk = answer_yes(simulated, "assign D voter")
     assert (talk.code, "remove" in talk.said) == (7, False)
+
+
+def test_an_id_in_hexadecimal_is_marked(simulated):
+    assert answer_yes(simulated, "add F --id 4711 --dry-run").said == Facts("0x1267")
