@@ -165,7 +165,7 @@ def test_a_new_node_has_to_say_who_it_is(fresh_cluster: ClusterFactory, cluster:
     dead = run(cluster, "add", "--yes", NOBODY, "--id", "4711")
     assert (dead.code, f"{NOBODY} does not answer" in dead.stderr) == (7, True)
     there = run(cluster, "add", "--yes", cluster.addresses[0], "--id", "4711")
-    assert (there.code, there.stderr) == (7, Facts("already a member", f"id {cluster.nodes[0].id:#x}"))
+    assert (there.code, there.stderr) == (7, Facts("already a member", f"id {cluster.nodes[0].id:x}"))
 
 
 def test_a_node_that_was_in_no_cluster_before_keeps_its_id_to_itself(fresh_cluster: ClusterFactory) -> None:

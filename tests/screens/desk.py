@@ -35,7 +35,7 @@ _EMULATED_COLUMNS = 600
 _PROMPT = re.compile(r"\$ | *(?!.*connecting)\S+> |.*\[y/N\] ")
 
 _KEEPING_THE_LAYOUT: Varying = [
-    (r"(?:\b|(?<=0x))[0-9a-f]{16}\b", "0123456789abcdef"),
+    (r"\b[0-9a-f]{16}\b", "0123456789abcdef"),
     (r"\| +\d+\.\d+ +(?=\|)", lambda found: "| 0.5".ljust(len(found[0]))),
     (r"\d{4}-\d\d-\d\d([T\s]+)\d\d:\d\d:\d\d", r"2026-01-31\g<1>02:10:00"),
     (r"notice: \S+ did\s+not\s+hand\s+over\s+promptly[^$]*?again\n", ""),  # on a busy machine

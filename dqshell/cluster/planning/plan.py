@@ -84,7 +84,7 @@ class AddStep:
     unusable: bool = False
 
     def __str__(self) -> str:
-        return f"add {self.address} as a spare, with the id {self.id:#x}"
+        return f"add {self.address} as a spare, with the id {self.id:x}"
 
     def is_done(self, roles: Mapping[int, int]) -> bool:
         return self.id in roles

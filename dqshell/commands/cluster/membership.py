@@ -105,7 +105,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     there = next((found for found in members if address == found.address or number == found.id), None)
     if there is not None and (there.address, there.id) != (address, number):
         raise Refused(
-            f"{there.address} is already a member, with the id {there.id:#x}",
+            f"{there.address} is already a member, with the id {there.id:x}",
             advice=f"If that node is gone for good, remove {there.address} first.",
         )
     if there is not None:  # an earlier run may have ended between the two steps
@@ -116,7 +116,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     operator.show_plan(plan)
     if operator.dry_run:
         return operator.planned(plan, node=address)
-    operator.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:#x}", operator.summary(plan))
+    operator.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}", operator.summary(plan))
     if newcomer.is_online:
         newcomer = _look_at_newcomer_again(address, operator)
     operator.perform(plan)

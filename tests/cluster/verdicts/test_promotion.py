@@ -45,7 +45,3 @@ def test_no_removal_is_advised_that_would_not_help(simulated):
     simulated.kill("D")
     talk = answer_yes(simulated, "assign D voter")
     assert (talk.code, "remove" in talk.said) == (7, False)
-
-
-def test_an_id_in_hexadecimal_is_marked(simulated):
-    assert answer_yes(simulated, "add F --id 4711 --dry-run").said == Facts("0x1267")
