@@ -24,7 +24,7 @@ from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..sqltext.subquery import Subquery
 from ..system.interrupts import raise_if_interrupted
 from ..wire.messages import QuerySql
-from ..wire.rows import Rows
+from ..wire.rows import Rows, join_rows
 from ..wire.values import Params
 from .locked_copy import store
 
@@ -247,7 +247,7 @@ def _copied_columns(table: Table) -> list[str]:
 
 def _stream_rows(source: Connection, sql: str, width: int) -> Iterator[Any]:
     result = _query(source, sql)
-    result.join(width)
+    join_rows(result, width)
     for rows in result:
         raise_if_interrupted()
         yield from rows

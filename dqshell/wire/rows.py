@@ -231,29 +231,30 @@ class Rows:
         """Let the compiled module turn further pages into text, if it is available and `form` returns a Form."""
         self._decoder.form = form
 
-    def join(self, width: int) -> None:
-        """Put rows of `width` columns together that the query has split. Call it before any row is read."""
-        if width <= len(self.columns):
-            return
-        values: list[Value] = []  # of a row whose other parts are still to come
-        read_page = self._more
-
-        def joined(page: Page | str) -> Page:
-            rows = []
-            for part in page:
-                values.extend(part)
-                if len(values) >= width:
-                    rows.append(tuple(values[:width]))
-                    values.clear()
-            return rows
-
-        def more() -> tuple[Page, bool]:
-            page, complete = read_page()
-            return joined(page), complete
-
-        self._first, self._more = joined(self._first), more
-        self._decoder = RowDecoder()  # so that `made_by` cannot turn the parts into text
-
     def close(self) -> None:
         if not self.complete:
             self._close()
+
+
+def join_rows(result: Rows, width: int) -> None:
+    """Put rows of `width` columns together that the query has split. Call it before any row is read."""
+    if width <= len(result.columns):
+        return
+    values: list[Value] = []  # of a row whose other parts are still to come
+    read_page = result._more
+
+    def joined(page: Page | str) -> Page:
+        rows = []
+        for part in page:
+            values.extend(part)
+            if len(values) >= width:
+                rows.append(tuple(values[:width]))
+                values.clear()
+        return rows
+
+    def more() -> tuple[Page, bool]:
+        page, complete = read_page()
+        return joined(page), complete
+
+    result._first, result._more = joined(result._first), more
+    result._decoder = RowDecoder()  # so that `made_by` cannot turn the parts into text

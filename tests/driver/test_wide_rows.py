@@ -34,7 +34,7 @@ def node(fresh_cluster):
 
 @pytest.mark.servers(before="1.18.8")
 def test_a_query_without_room_crashes_the_node(node, monkeypatch):
-    monkeypatch.setattr(Connection, "make_room", lambda *_: None)
+    monkeypatch.setattr("dqshell.driver.node.connection.make_room", lambda *_: None)
     with Connection.connect(node) as connection:
         connection.open("wide")
         with pytest.raises(ConnectionLost):

@@ -285,24 +285,10 @@ class Connection(Exchange, ABC):
             request = messages.encode_sql(messages.QuerySql, sql, params)
             for following in behind:
                 request += messages.encode_sql(messages.QuerySql, following)
-            self.make_room([sql, *behind], reply_timeout)
+            make_room(self, [sql, *behind], reply_timeout)
             self._send(request, reply_timeout, has_queries=True)
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
-
-    def make_room(self, queries: Iterable[str], reply_timeout: Patience | None = None, at_least: int = 0) -> None:
-        """Enlarge the node's buffer if these queries need that (see wide_rows.py). Raises as `query` does.
-
-        Every method that sends a query calls it. The request is not sent along with the queries, because a node that
-        refuses it during a checkpoint might still run those.
-        """
-        room = max(self._room, at_least)
-        for sql in queries:
-            room = room_for(sql, room)
-        if room > self._room and self._database is not None:
-            with suppress(ProgrammingError):
-                self.query(long_syntax_error(room), reply_timeout=reply_timeout)
-            self._room = room
 
     def _queries_among(self, requests: Iterable[messages.Request]) -> Iterator[str]:
         for request in requests:
@@ -377,7 +363,7 @@ class Connection(Exchange, ABC):
         """Run a prepared statement that returns rows."""
         self._check_prepared(prepared)
         request = messages.encode_prepared(messages.Query, prepared.db, prepared.id, params)
-        self.make_room([self._prepared[prepared.id]])
+        make_room(self, [self._prepared[prepared.id]])
         self._send(request, self.reply_timeout, has_queries=True)
         return self._rows(sql, self.reply_timeout)
 
@@ -432,7 +418,7 @@ class Connection(Exchange, ABC):
     def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
         """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
         probing. Of files, it returns none."""
-        self.make_room(self._queries_among([request]))
+        make_room(self, self._queries_among([request]))
         self._send(messages.encode(request, schema), None, only_asks=self._only_asks(request))
         frame = self._only_frame(None)
         if isinstance(frame, FilesStart):
@@ -455,7 +441,7 @@ class Connection(Exchange, ABC):
         queries = list(self._queries_among(request for request, _ in requests))
         if self._database is None and any(map(room_for, queries)):
             return  # room can be made only after the database is opened
-        self.make_room(queries)
+        make_room(self, queries)
         only_asks = all(self._only_asks(request) for request, _ in requests)
         self._send(b"".join(encoded), None, bool(queries), only_asks)
         self._awaiting = False
@@ -598,3 +584,20 @@ class Unsent:
         if isinstance(error, OutcomeUnknown):
             self._connection.close()
             raise NotSent(error.message, code=error.code, node=error.node) from None
+
+
+def make_room(
+    connection: Connection, queries: Iterable[str], reply_timeout: Patience | None = None, at_least: int = 0
+) -> None:
+    """Enlarge the node's buffer if these queries need that (see wide_rows.py). Raises as `query` does.
+
+    Every method that sends a query calls it. The request is not sent along with the queries, because a node that
+    refuses it during a checkpoint might still run those.
+    """
+    room = max(connection._room, at_least)
+    for sql in queries:
+        room = room_for(sql, room)
+    if room > connection._room and connection._database is not None:
+        with suppress(ProgrammingError):
+            connection.query(long_syntax_error(room), reply_timeout=reply_timeout)
+        connection._room = room

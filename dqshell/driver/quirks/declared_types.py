@@ -31,9 +31,9 @@ from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
 from ...system import clock
 from ...system.log import Logger
-from ...wire.rows import Page, Rows
+from ...wire.rows import Page, Rows, join_rows
 from ...wire.values import Params
-from ..node.connection import Connection
+from ..node.connection import Connection, make_room
 from ..node.crashes import suspecting
 from ..node.exchange import Patience
 from ..node.wide_rows import LARGEST_PAGE_BYTES
@@ -143,7 +143,7 @@ class DeclaredTypes:
     def _make_room(self, connection: Connection, queries: Sequence[str]) -> None:
         """The connection would do it, too. But it knows no tables, and a failure now leaves the statement unsent."""
         is_wide = self._whole is not None and any(map(self._whole.wide.may_give_wide_rows, queries))
-        connection.make_room(queries, self._reply_timeout(), LARGEST_PAGE_BYTES if is_wide else 0)
+        make_room(connection, queries, self._reply_timeout(), LARGEST_PAGE_BYTES if is_wide else 0)
 
     # Queries.
 
@@ -222,7 +222,7 @@ class DeclaredTypes:
             if len(new_names) == len(names):
                 raise
             return self._query_expressions(connection, sql, new_names, params, (), limit)
-        rows.join(len(names))
+        join_rows(rows, len(names))
         rows.columns = names.copy()
         return rows
 

@@ -66,7 +66,7 @@ class _Query:
 
 
 def as_expressions(sql: str, count: int) -> str:
-    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions. See also `Rows.join`."""
+    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions. See also `join_rows`."""
     query = _Query(sql).as_sqlite_runs_it()
     if count > MAX_COLUMNS or (query.has("ORDER") and not query.has(*_COMPOUND_OPERATORS)):
         return _in_subquery(query.sql, count, has_limit=query.has("LIMIT"))

@@ -1,7 +1,7 @@
 """Read rows that have more columns than a server can send.
 
 Even the shortest names of 510 columns fill a page (see result_columns.py). So each such row is sent as several shorter
-ones, which `Rows.join` puts together again. With at most two columns, `SELECT a, b, c FROM t` would become:
+ones, which `join_rows` puts together again. With at most two columns, `SELECT a, b, c FROM t` would become:
 
     SELECT CASE part WHEN 0 THEN a WHEN 1 THEN c END, CASE part WHEN 0 THEN b END
     FROM t CROSS JOIN (SELECT 0 AS part UNION ALL SELECT 1)

@@ -138,7 +138,7 @@ class Creation:
 
     def _create(self, connection: Connection, statement: Statement) -> None:
         """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
-        reason = _obstacle(self._link.settings.values(), statement, (item.text for item in self.behind))
+        reason = _obstacle(statement, (item.text for item in self.behind), self._link.settings.values())
         if reason is not None:
             advice = f"{self._names()} A new database begins with a CREATE statement."
             if reason and creates(statement):
@@ -207,7 +207,7 @@ def creates(statement: Statement) -> bool:
     return statement.verb == "CREATE" and not statement.is_local
 
 
-def _obstacle(settings: Iterable[Statement], statement: Statement, behind: Iterable[str]) -> str | None:
+def _obstacle(statement: Statement, behind: Iterable[str], settings: Iterable[Statement] = ()) -> str | None:
     """Why these statements would create nothing in an empty database, to be added to a message; None if they would.
 
     `settings` are the PRAGMAs before them. Dot-commands among those `behind` are skipped.
