@@ -40,7 +40,7 @@ MAY_IMPORT = {
         *("config", "system"),
     },
     "kube": {"history", "render", "backups", "recovery", "cluster", "applications", "driver", "system"},
-    "import_export": {"sql", "output", "render", "backups", "cluster", "driver", "config", "system"},
+    "import_export": {"sql", "output", "render", "backups", "cluster", "applications", "driver", "config", "system"},
     "sql": {"output", "render", "driver", "config", "system"},
     "archive": {"history", "recovery", "cluster", "applications", "data_directory", "system"},
     "compare": {"history", "backups", "recovery", "cluster", "driver", "data_directory", "system"},

@@ -29,7 +29,7 @@ from ..driver.node.crashes import during_copy, may_ask_another, suspected, suspe
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
-from ..driver.quirks.shrinking import CHECKPOINT_PAGES, Shape
+from ..driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_rule_out_lag
 from ..driver.quirks.write_lock import when_unlocked
 from ..driver.routing.cluster_cache import Databases
 from ..driver.routing.database_names import names_at, which_databases
@@ -307,7 +307,7 @@ class _Copy:
         if shape.danger:
             advice = shape.cure(self._database)
             if self._options.may_lock:  # otherwise, a copy of only the leader is of no use
-                advice = f"A backup from the leader is safe. {advice}"
+                advice = f"A backup from the leader is safe. {how_to_rule_out_lag()}. {advice}"
             raise self._refusal(shape.danger, advice)
 
     def _refusal(self, reason: str, advice: str, kind: type[NotSafe] = NotSafe) -> NotSafe:

@@ -50,7 +50,8 @@ def test_the_sizes_are_told_before_the_question_and_come_true(node, options):
     dry = dqshell(node, *FORCE, "--dry-run", "large.db", "library")
     asked = dqshell(node, "restore", "--force", "large.db", "library")
     assert dry.stderr == Facts("grow", "memory", "free pages", "--save-first")
-    assert (asked.code, asked.stderr.startswith(dry.stderr)) == (7, True)
+    foreseen, told = (done.stderr.replace("would", "will") for done in (dry, asked))
+    assert (asked.code, told.startswith(foreseen)) == (7, True)
     before, swapped, saved = map(float, re.findall(r"([\d.]+) MB", dry.stderr))
     assert megabytes(node) == pytest.approx(before, abs=0.1)
 

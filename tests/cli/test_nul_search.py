@@ -19,7 +19,7 @@ NUMBERS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 
 def exported(cluster, database: str, fill: str) -> list[list[object]]:
     where = "-s", ",".join(cluster.addresses)
     assert within(*where, database, fill).code == 0
-    done = within(*where, "export", database, "t", "-f", "json")
+    done = within(*where, "export", "-q", database, "t", "-f", "json")
     assert (done.code, done.stderr) == (0, "")
     return [list(row.values()) for row in json.loads(done.stdout)]
 

@@ -233,7 +233,7 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
 def test_the_refusal_of_compare_has_its_cause_and_one_step(nodes, database) -> None:
     assert run(nodes, database, "CREATE TABLE t (a); ALTER TABLE t ADD b").code == 0
     done = run(nodes, "compare", database)
-    assert (done.code, done.first) == (7, Facts("ALTER", "VACUUM"))
+    assert (done.code, done.first) == (7, Facts("VACUUM", "schema"))
     assert not any(aside in done.stderr for aside in ("LXD", "backup", "--prove"))
     follow(nodes, done.stderr)
     assert run(nodes, "compare", database).code == 0

@@ -300,10 +300,11 @@ def check_fresh(site: Site, setting: str) -> None:
 
 def check_leaders(site: Site, setting: str) -> None:
     # These visit several voters, or move nothing here. They get their Policy in the same way.
-    uses = [use for use in uses_that(Action.LEADERSHIP) if use not in ("health --prove", "rolling-restart", "undrain")]
+    others = "add", "health --prove", "rolling-restart", "undrain"
+    uses = [use for use in uses_that(Action.LEADERSHIP) if use not in others]
     for case, (wanted, other) in zip(cases(setting, uses), cycle([site.followers, site.followers[::-1]])):
         done = site.run(case, other if setting == "never_lead" else wanted, "--dry-run")
-        leaders = re.findall(r"(?:leadership|moves from \S+|then) to ([\d.]+:\d+)", done.stdout)
+        leaders = re.findall(r"(?:leadership|would move from \S+|then) to ([\d.]+:\d+)", done.stdout)
         assert leaders[-1:] == [wanted], (case, done)
 
 

@@ -74,7 +74,10 @@ def _names(test: str) -> set[str]:
 DIFFERENCES = [
     Difference(
         "`export` did not say that an import would not give a value back.",
-        {"52c5e1b": "test_a_text_with_a_nul_is_whole_or_said_to_be_cut"},
+        {
+            "52c5e1b": """test_a_text_with_a_nul_is_whole_or_said_to_be_cut test_a_single_nul_is_found_in_any_row
+                test_nearly_as_many_columns_as_a_server_can_send""",
+        },
     ),
     Difference(
         "`import` refused its own export of more than 255 columns.",

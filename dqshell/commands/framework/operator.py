@@ -242,7 +242,7 @@ class Operator(Administrator):
             summary.append("A test write comes first.")
         self.approve(plan, question, summary)
         if database and not check_writes_without(node.address, database, self.target, self.console):
-            self.console.caveat(f"{_NOT_CHECKED} {database!r} stays locked")
+            self.console.caveat(f"{_NOT_CHECKED} {database!r} stays locked, by a transaction or a commit that hangs")
 
     def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
         """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""

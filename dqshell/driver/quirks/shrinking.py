@@ -111,7 +111,7 @@ class Shape(NamedTuple):
             return "it has auto_vacuum, so any transaction may have made it smaller"
         if self.is_large or self.was_never_vacuumed:
             return ""
-        return "dqshell cannot tell an ALTER or DROP from a VACUUM"
+        return "dqshell cannot tell a VACUUM from a change of the schema"
 
     def curing_command(self, database: str) -> str:
         """The shell command that makes DUMP safe."""

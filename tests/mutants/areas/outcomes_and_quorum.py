@@ -17,9 +17,7 @@ AREAS = {
             "dqshell/driver/pep249/executemany.py": (
                 "* -_MAX_UNJOINED_ROWS -_SUBQUERY -*._run -*._may_join -*._values -*._take*"
             ),
-            "dqshell/driver/bulk/insert.py": (
-                "* -*.check -_SQLITE_ROW -*.add -*.extend -*_if_full"
-            ),
+            "dqshell/driver/bulk/insert.py": ("* -*.check -_SQLITE_ROW -*.add -*.extend -*_if_full"),
             "dqshell/driver/bulk/batch.py": "_ROW_ERRORS Batch.* InsertStatement.run InsertStatement.send",
         },
         tests=[
