@@ -36,13 +36,10 @@ class Lookalikes:
         self._untyped = {place for place, kind in enumerate(kinds) if converts_nothing(kind)}
         self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
 
-    def may_be_in(self, pack: JoinedPack) -> bool:
-        """A quick test for rows that need no conversion, and have no blobs."""
+    def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
+        """A quick test for rows that need no conversion, and have no blobs. `texts` are their fields."""
         if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
             return True
-        if not self._untyped:
-            return False
-        texts = pack.data.decode().split(pack.separator.decode())
         return any(any(map(_NUMBER, texts[place :: self._width])) for place in self._untyped)
 
     def add_to(self, pack: Pack, fields: Sequence[Value]) -> None:
@@ -98,5 +95,6 @@ def is_garbled_to(old: str, value: str, form: Form) -> str:
         return f"""(instr({value}, char(65533)) AND typeof({old}) = 'text'
             AND length(CAST({old} AS BLOB)) = length(CAST(replace({value}, char(65533), '?') AS BLOB))
             AND hex({old}) GLOB replace(hex({value}), 'EFBFBD', '[89A-F]?'))"""
-    # It is cut off at a NUL, as by printf.
-    return f"({old} >= '' AND {old} < x'' AND instr({old}, char(0)) AND printf('%s', {old}) = {value} || '')"
+    # It is cut off at a NUL, as by printf. A text sorts after its own beginning, which rules out most values quickly.
+    return f"""(+{old} > {value} COLLATE BINARY AND typeof({old}) = 'text' AND instr({old}, char(0))
+        AND printf('%s', {old}) = {value} || '')"""

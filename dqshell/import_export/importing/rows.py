@@ -158,8 +158,10 @@ class RowMaker:
         joined = taken if isinstance(taken, JoinedPack) else _join_again(taken)
         # Texts that need no conversion are sent as they are in the file, and SQLite reads the integers among them.
         if joined is not None and not self._needs_conversion(joined):
-            reals = self._reals_in(joined)
-            if reals is not None and not (self.lookalikes and self.lookalikes.may_be_in(joined)):
+            _check_text(joined.data)
+            texts = joined.data.decode().split(joined.separator.decode()) if self._numbers or self.lookalikes else []
+            reals = self._reals_in(texts)
+            if reals is not None and not (self.lookalikes and self.lookalikes.may_be_in(joined, texts)):
                 joined.reals = reals
                 return joined
         return self._converted(taken)
@@ -169,10 +171,8 @@ class RowMaker:
             return True
         return b"\\x" in joined.data  # it may be a blob
 
-    def _reals_in(self, joined: JoinedPack) -> dict[int, Sequence[float]] | None:
+    def _reals_in(self, texts: Sequence[str]) -> dict[int, Sequence[float]] | None:
         """The numbers of columns of reals, by position. None if a column for numbers has anything else."""
-        _check_text(joined.data)
-        texts = joined.data.decode().split(joined.separator.decode()) if self._numbers else []
         reals: dict[int, Sequence[float]] = {}
         for place in self._numbers:
             column = texts[place :: self.width]
