@@ -156,6 +156,19 @@ def test_blobs_stay_beside_bad_records_and_a_new_row_gets_the_warning(tables):
         assert tables.sql("SELECT quote(a) FROM t WHERE id < 3") == ["X'41'", "X'42'"]
 
 
+@pytest.mark.servers(since="1.18.0")  # for its SQLite
+def test_the_warning_of_an_import_has_the_sql_that_brings_the_blobs_back(tables):
+    values = ", ".join(f"({value})" for value in [*BLOBS, r"CAST('\x41' AS BLOB)", "NULL", "'abcd'", r"'\xyz'"])
+    tables.sql(f'CREATE TABLE t("my rules" TEXT); INSERT INTO t VALUES {values}')
+    before = tables.stored()
+    tables.export("json")
+    tables.sql("DELETE FROM t")
+    repair = tables.load("json", "t", "-q").stderr.splitlines()[-1]
+    assert tables.stored() != before
+    tables.sql(repair, repair)
+    assert tables.stored() == before
+
+
 def test_only_an_edited_record_fires_triggers(tables):
     tables.sql(
         """CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, version INT);

@@ -11,6 +11,7 @@ from ...driver.bulk.batch import Rejected
 from ...driver.bulk.insert import Bulk
 from ...errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
 from ...output.console import Console
+from ...render.literals import identifier
 from ...sqltext.quoting import quoted
 from ...wording import counted, plural
 from ..marks import HEADERLESS, has_mark
@@ -192,7 +193,8 @@ class Import:
         if names:
             self._console.warning(
                 rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(names)}. "
-                "If they are blobs, copy the rows with an export to .sql instead, which is exact"
+                "If all such texts there are blobs, run this SQL for each column; it needs SQLite 3.41 on the server:\n"
+                f"  {_turning_into_blobs(self._table.shown, identifier(min(names)))}"
             )
 
     def _report_oddities(self, rows: RowMaker) -> None:
@@ -263,6 +265,11 @@ class Import:
                     advice="If it exists, drop it. Then run the import again from the beginning.",
                 )
         return self._loading.with_progress(error)
+
+
+def _turning_into_blobs(table: str, column: str) -> str:
+    blob = f"unhex(substr({column}, 3))"
+    return rf"UPDATE {table} SET {column} = {blob} WHERE substr({column}, 1, 2) = '\x' AND {blob} NOT NULL;"
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
