@@ -158,14 +158,14 @@ def test_blobs_stay_beside_bad_records_and_a_new_row_gets_the_warning(tables):
 
 @pytest.mark.servers(since="1.18.0")  # for its SQLite
 def test_the_warning_of_an_import_has_the_sql_that_brings_the_blobs_back(tables):
-    values = ", ".join(f"({value})" for value in [*BLOBS, r"CAST('\x41' AS BLOB)", "NULL", "'abcd'", r"'\xyz'"])
-    tables.sql(f'CREATE TABLE t("my rules" TEXT); INSERT INTO t VALUES {values}')
+    values = ", ".join(f"({value}, x'00')" for value in [*BLOBS, r"CAST('\x41' AS BLOB)", "NULL", "'abcd'", r"'\xyz'"])
+    tables.sql(f'CREATE TABLE t("my rules" TEXT, "group" TEXT); INSERT INTO t VALUES {values}')
     before = tables.stored()
     tables.export("json")
     tables.sql("DELETE FROM t")
-    repair = tables.load("json", "t", "-q").stderr.splitlines()[-1]
+    _, *repairs = tables.load("json", "t", "-q").stderr.splitlines()
     assert tables.stored() != before
-    tables.sql(repair, repair)
+    tables.sql(*repairs, *repairs)
     assert tables.stored() == before
 
 

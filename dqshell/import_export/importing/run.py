@@ -191,11 +191,12 @@ class Import:
             return
         names = self._conflicts.stored_instead_of("blob") if self._conflicts else self._rows.hex_texts
         if names:
-            self._console.warning(
+            warning = (
                 rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(names)}. "
-                "If all such texts there are blobs, run this SQL for each column; it needs SQLite 3.41 on the server:\n"
-                f"  {_turning_into_blobs(self._table.shown, identifier(min(names)))}"
+                "If all such texts there are blobs, run this SQL, which needs SQLite 3.41 on the server:"
             )
+            repairs = [_turning_into_blobs(self._table.shown, identifier(name)) for name in sorted(names)]
+            self._console.warning("\n  ".join([warning, *repairs]))
 
     def _report_oddities(self, rows: RowMaker) -> None:
         """Point out what was imported, but may not be what the user wanted."""
