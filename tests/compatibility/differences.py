@@ -73,6 +73,10 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "A usage error took any first word for a database, and proposed a command that would create it.",
+        {"52c5e1b": "test_a_backup_is_restored test_a_question_gets_its_answer"},
+    ),
+    Difference(
         "`export` did not say that an import would not give a value back.",
         {
             "52c5e1b": """test_a_text_with_a_nul_is_whole_or_said_to_be_cut test_a_single_nul_is_found_in_any_row
