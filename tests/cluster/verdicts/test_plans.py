@@ -255,7 +255,7 @@ def test_a_danger_of_two_steps_is_listed_once():
 
 def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter():
     plan = add(members_of("V* V V"), 4, address(4), VOTER, online=False)
-    assert (brief(plan), plan.dangers) == ("add 4, 4 V", [Facts(address(4))] * 2)
+    assert (brief(plan), plan.dangers) == ("add 4, 4 V", [Facts(address(4), "does not answer", "cannot catch up")])
 
 
 @pytest.mark.parametrize(
