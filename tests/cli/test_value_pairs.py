@@ -169,6 +169,12 @@ def test_the_warning_of_an_import_has_the_sql_that_brings_the_blobs_back(tables)
     assert tables.stored() == before
 
 
+def test_a_key_still_ignores_case_beside_one_that_may_be_a_number(tables):
+    tables.sql("CREATE TABLE t(id PRIMARY KEY COLLATE NOCASE, n INT); INSERT INTO t VALUES (1, 0), ('ada', 0)")
+    Path("t.csv").write_text("id,n\n1,1\nAda,2\n")
+    assert (tables.update("csv").code, tables.sql("SELECT quote(id), n FROM t")) == (0, ["1|1", "'Ada'|2"])
+
+
 def test_only_an_edited_record_fires_triggers(tables):
     tables.sql(
         """CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, version INT);

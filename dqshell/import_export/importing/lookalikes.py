@@ -84,9 +84,14 @@ def _number_written_as(text: str) -> int | float | None:
     return None
 
 
+def _bare(column: str) -> str:
+    """The SQL for its value without its affinity and collation. COLLATE would spread to the comparisons around it."""
+    return f"ifnull({column}, NULL)"
+
+
 def is_same(old: str, value: str) -> str:
     """The SQL for whether a column has exactly this value, whatever its affinity and its collation are."""
-    return f"(+{old} IS {value} COLLATE BINARY AND typeof({old}) = typeof({value}))"
+    return f"({_bare(old)} IS {value} AND typeof({old}) = typeof({value}))"
 
 
 def is_garbled_to(old: str, value: str, form: Form) -> str:
@@ -96,5 +101,5 @@ def is_garbled_to(old: str, value: str, form: Form) -> str:
             AND length(CAST({old} AS BLOB)) = length(CAST(replace({value}, char(65533), '?') AS BLOB))
             AND hex({old}) GLOB replace(hex({value}), 'EFBFBD', '[89A-F]?'))"""
     # It is cut off at a NUL, as by printf. A text sorts after its own beginning, which rules out most values quickly.
-    return f"""(+{old} > {value} COLLATE BINARY AND typeof({old}) = 'text' AND instr({old}, char(0))
+    return f"""({_bare(old)} > {value} AND typeof({old}) = 'text' AND instr({old}, char(0))
         AND printf('%s', {old}) = {value} || '')"""
