@@ -251,7 +251,7 @@ WRITE_BY_THEMSELVES = {"health", "restore", "sessions"}
 
 def check_busy_timeout(site: Site, setting: str) -> None:
     have_nothing_to_write = {"compare", "settle", "undrain", "rolling-restart", "kube undelete", "kube restore"}
-    have_nothing_to_write |= {"assign", "drain", "remove"}  # no voter is stopped here
+    have_nothing_to_write |= {"add", "assign", "drain", "remove"}  # no voter is stopped here
     for case in cases(setting, [use for use in uses_that(Action.WRITE) if use not in have_nothing_to_write]):
         is_typed = (case.source, case.place) == ("option", COMMAND_LINE)
         if command_of(case.use) in WRITE_BY_THEMSELVES and not is_typed:
