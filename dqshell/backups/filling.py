@@ -101,7 +101,7 @@ class Filling:
             self.read = before
 
     def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
-        """Insert rows that have too many values for Bulk. A session gets any number of them to any server."""
+        """Insert rows of more than MAX_PARAMS values. A session gets any number of them to any server."""
 
         def send(batch: Sequence[Row]) -> None:
             for row in batch:

@@ -109,7 +109,7 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     names = whole.names
     if whole.cut and not renderer.keeps_nul:
         cut = listed([names[place] for place in whole.cut], _MAX_NAMED_COLUMNS)
-        tell(f"texts are cut off at a NUL in {cut}; an export to .sql is exact, and json also has them completely")
+        tell(f"texts are cut off at a NUL in {cut}; to keep them whole, export to .sql or .json")
         whole.cut = []
     result = whole.run()
     not_utf_8: set[str] = set()  # the names of the columns with such texts
@@ -126,7 +126,8 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
                 renderer.text(page)
             else:
                 renderer.rows(page)
-                not_utf_8.update(columns[place] for place in _not_utf_8(page))  # the compiled module writes none
+                # The compiled module leaves each page with such a text to Python.
+                not_utf_8.update(columns[place] for place in _not_utf_8(page))
     except Cancelled:
         raise Interrupted("interrupted") from None
     finally:

@@ -124,7 +124,7 @@ class Conflicts:
         if len(columns) > _MAX_MERGED_COLUMNS:
             raise InterfaceError(
                 f"--on-conflict takes at most {_MAX_MERGED_COLUMNS:,} columns, so nothing was imported",
-                advice="Divide the columns among several files that each have the key, and name them with --columns.",
+                advice="Divide the columns among several files that each have the key. JSON also needs --columns.",
             )
         self._columns = columns
         updated = []

@@ -201,7 +201,8 @@ class Loading:
         try:
             bulk.flush()
         except IntegrityError as error:
-            if not self.may_be_out_of_order(error):  # otherwise, the parent may merely come after this record
+            # A row whose parent may come after the bad record is not to blame, so that record is reported instead.
+            if not self.may_be_out_of_order(error):
                 raise
             bulk.fell_short = True
         bulk.stopped_at = bad
