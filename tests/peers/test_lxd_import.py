@@ -45,7 +45,9 @@ def test_each_table_with_a_key_survives_its_own_export(members, tmp_path):
 
     has_key = """EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE pk)
         OR EXISTS (SELECT 1 FROM pragma_index_list(s.name) WHERE "unique")"""
-    tables = sql(f"SELECT name FROM sqlite_master AS s WHERE type = 'table' AND ({has_key})")
+    # LXD's own tasks add and delete these rows at any time, so two readings may differ without an import.
+    is_busy = "name LIKE 'operations%' OR name = 'warnings'"
+    tables = sql(f"SELECT name FROM sqlite_master AS s WHERE type = 'table' AND ({has_key}) AND NOT ({is_busy})")
     filled = sql(" UNION ALL ".join(f"SELECT DISTINCT '{table}' FROM {table}" for table in tables))
     assert "blob" in content("networks_acls")[0]
     for table in filled:
