@@ -19,6 +19,7 @@ from .dialect import Form
 _HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
 _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
+_LINE_LIKE_A_NUMBER = re.compile(r"\n-?[0-9][0-9.]*(?:\n|e[-+]?[0-9]+\n)").search
 
 
 def is_hex_blob(value: Value) -> bool:
@@ -40,7 +41,11 @@ class Lookalikes:
         """A quick test for rows that need no conversion, and have no blobs. `texts` are their fields."""
         if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
             return True
-        return any(any(map(_NUMBER, texts[place :: self._width])) for place in self._untyped)
+        for place in self._untyped:
+            lines = "\n".join(texts[place :: self._width])  # one search is much faster than one for each field
+            if _LINE_LIKE_A_NUMBER(f"\n{lines}\n"):
+                return True
+        return False
 
     def add_to(self, pack: Pack, fields: Sequence[Value]) -> None:
         """Give a pack the lookalikes of the fields from which its values were made."""
