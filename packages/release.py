@@ -23,6 +23,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+ROOT = Path(__file__).resolve().parent.parent
 WORK = Path("build/release")
 DIST = Path("dist")
 
@@ -32,13 +33,18 @@ CHECKS = {
     "applications": 'PATH={folder}:"$PATH" ./dev peers -n 3',
     "manual": "./dev released manual",
     "deb": "./dev deb --test",
-    "insert": "./dev bench --check insert",
     "production": "./dev soak --production",
     "aftermath": 'DQSHELL_TEST_LAUNCHER="env LD_LIBRARY_PATH={folder}" ./dev soak --aftermath',
-    "released": "./dev released",
+    "released": "./dev released {part}",
     "combinations": ".ci/run --rest",
     "ci": ".ci/run",
-    "benchmarks": "./dev bench --check",
+    "benchmarks": "./dev bench --check {part}",
+}
+
+# These take more than an hour each, so their parts are run and kept one by one. A variable in a file lists them.
+PARTS = {
+    "released": ("tests/compatibility/differences.py", "RELEASES"),
+    "benchmarks": ("tests/bench/check.py", "GOALS"),
 }
 
 # These need programs that ./dev cannot install. Each runs once for every folder that the option of its name gives.
@@ -88,7 +94,7 @@ class Record:
 
 
 def read_arguments() -> argparse.Namespace:
-    listing = "\n".join(f"  {name:14}{command.format(folder='FOLDER')}" for name, command in CHECKS.items())
+    listing = "\n".join(f"  {name:14}{line.format(folder='FOLDER', part='...')}" for name, line in CHECKS.items())
     parser = argparse.ArgumentParser(
         "./dev release",
         description=__doc__,
@@ -119,6 +125,10 @@ def plan(arguments: argparse.Namespace) -> Iterator[Step]:
             continue
         if name in arguments.skip:
             yield Step(name, command, "--skip names it")
+        elif name in PARTS:
+            file, variable = PARTS[name]
+            for part in runpy.run_path(str(ROOT / file))[variable]:
+                yield Step(f"{name}-{part}", command.format(part=part))
         elif name not in NEEDS:
             yield Step(name, command)
         elif folders := getattr(arguments, name):
@@ -205,7 +215,7 @@ def write_checksums(folder: Path) -> None:
 def main() -> None:
     arguments = read_arguments()
     steps = list(plan(arguments))
-    os.chdir(Path(__file__).parent.parent)
+    os.chdir(ROOT)
     commit, version = clean_commit(), announced_version()
     target = DIST / version
     if target.exists():

@@ -20,6 +20,7 @@ case $1 in
     packages) mkdir "$2" && echo wheel >"$2/a.whl" ;;
     peers) command -v lxd >>build/calls ;;
     hosts) eval "$HOSTS" ;;
+    bench) [ "$3" != csv ] || [ ! -e build/slow ] ;;
 esac
 """
 COMMIT = "git -c user.name=test -c user.email=test@example.invalid commit -q --allow-empty -am change"
@@ -35,10 +36,11 @@ def clone(tmp_path):
         ".gitignore": "/build/\n/dist/\n",
         "CHANGELOG.md": "# Changelog\n\n## [1.2.3] - 2027-01-31\n",
         "dqshell/__init__.py": '__version__ = "1.2.3"\n',
-        "packages/release.py": (ROOT / "packages/release.py").read_text(),
     }
+    for name in "packages/release.py", "tests/bench/check.py", "tests/compatibility/differences.py":
+        files[name] = (ROOT / name).read_text()
     for name, text in files.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
     shell(tmp_path, f"git init -q && git add . && {COMMIT}")
@@ -93,6 +95,15 @@ def test_it_goes_on_with_the_checks_that_have_not_passed_for_this_commit(clone):
     assert {"hosts", "deb", "ci", "manual"} & set(running()) == {"manual"}
     record = (clone / "dist/1.2.3/checks.txt").read_text()
     assert record == Facts("FAILED  hosts", "passed  ci", "hosts, attempt 2", "passed  hosts")
+
+
+def test_it_repeats_only_the_part_of_a_long_check_that_has_failed(clone):
+    shell(clone, "mkdir build && touch build/slow")
+    assert release(clone).stderr.endswith("failed: benchmarks-csv\n")
+    (clone / "build/slow").unlink()
+    assert release(clone).returncode == 0
+    calls = (clone / "build/calls").read_text()
+    assert [calls.count(part) for part in ("--check csv", "--check insert", "released 0ea4518")] == [2, 1, 1]
 
 
 @pytest.mark.parametrize(
