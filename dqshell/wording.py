@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
@@ -38,6 +39,15 @@ def listed(names: Sequence[str], most: int | None = None) -> str:
     if len(names) < 2:
         return "".join(names)
     return f"{', '.join(names[:-1])} and {names[-1]}"
+
+
+def on_one_line(text: str, may_wrap: bool = False) -> str:
+    """Join each command to its sentence, for output that has one line for each text.
+
+    Backticks show where a command ends if another sentence follows, or if the line `may_wrap`.
+    """
+    text = re.sub(r":\n  (.+)\n(?=\S)", r": `\1`. ", text)
+    return re.sub(r":\n  (.+)$", r": `\1`" if may_wrap else r": \1", text)
 
 
 def similar(word: str, known: Iterable[str], most: int = 1, similarity: float = 0.6) -> list[str]:

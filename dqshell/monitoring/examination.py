@@ -18,8 +18,7 @@ from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..driver import Network
-from ..output.wrapping import on_one_line
-from ..wording import counted
+from ..wording import counted, on_one_line
 from .context import Context
 from .database_content import read_database
 from .local_causes import add_local_causes

@@ -33,8 +33,3 @@ def wrapped(sentences: str, width: int, first: str = "", further: str = "") -> l
     wrapper = TextWrapper(max(width - 1, 1), first, further, break_long_words=False, break_on_hyphens=False)
     glued = re.sub(_IN_BACKTICKS, lambda command: command[0].replace(" ", _GLUE), sentences)
     return [line.replace(_GLUE, " ") for line in wrapper.wrap(glued)]
-
-
-def on_one_line(text: str) -> str:
-    """A text that ends with a command on a line of its own, for output that has one line for each text."""
-    return text.replace(":\n  ", ": ")

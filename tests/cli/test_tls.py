@@ -176,7 +176,7 @@ def test_a_sandbox_with_tls_is_reached_by_its_name(tmp_path: Path, free_port: in
     up = dqshell("sandbox", "up", "--tls", "--nodes", "1", "--port", str(free_port), **variables)
     try:
         assert up.stdout == f"127.0.0.1:{free_port}\n"
-        words = up.first.removeprefix("notice: to connect: dqshell ")
+        words = up.stderr.splitlines()[-1].removeprefix("  dqshell ")
         assert within(*shlex.split(words), "SELECT 1").stdout == "1\n"
         assert dqshell("-C", "sandbox", "-e", "SELECT 2", **variables).stdout == "2\n"
     finally:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -15,7 +14,7 @@ from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.advice.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
 from ...system.shell_command import shell_command
-from ...wording import counted
+from ...wording import counted, on_one_line
 from .absences import about_absence, about_lone_first_node, about_lone_voter, how_a_vote_returns, how_to_stop
 from .agreement import about, about_several_clusters, contradictions, outdated
 from .health_findings import HealthFindings
@@ -131,7 +130,7 @@ class Health:
                 yield "problem", str(problem)  # as for an absent node, its removal has a line of its own
             else:
                 yield from _labelled("problem", problem, on_terminal)
-        yield from (("hint", hint if on_terminal else _on_one_line(hint)) for hint in hints)
+        yield from (("hint", hint if on_terminal else on_one_line(hint)) for hint in hints)
         for warning in self._warnings:
             is_said = warning.fact is Fact.DRAINED and warning.node not in drains
             if not is_said and (with_minor or not warning.is_minor):
@@ -158,7 +157,7 @@ class Health:
         if not self._problems:
             return line
         first, *others = self._problems
-        text = _on_one_line(first.text if first.fact is Fact.ABSENT else str(first), may_wrap)
+        text = on_one_line(first.text if first.fact is Fact.ABSENT else str(first), may_wrap)
         line += f"; {' '.join(text.split())}"
         if others:
             line += f" (and {len(others)} more)"
@@ -190,13 +189,7 @@ def _for_programs(finding: Finding) -> str:
 
 
 def _with_step(finding: Finding) -> str:
-    return str(replace(finding, step=_on_one_line(finding.step)))
-
-
-def _on_one_line(text: str, may_wrap: bool = False) -> str:
-    """Join each command to its sentence. If another sentence follows, backticks show where the command ends."""
-    text = re.sub(r":\n  (.+)\n(?=\S)", r": `\1`. ", text)
-    return re.sub(r":\n  (.+)$", r": `\1`" if may_wrap else r": \1", text)
+    return str(replace(finding, step=on_one_line(finding.step)))
 
 
 # The numbers.

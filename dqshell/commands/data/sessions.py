@@ -14,9 +14,8 @@ from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ...output.console import Cell
 from ...output.question import confirm_for_database
-from ...output.wrapping import on_one_line
 from ...system.shell_command import exact_command
-from ...wording import counted
+from ...wording import counted, on_one_line
 from ..framework.call import Call
 from ..framework.journal_location import journal, words_of
 from ..framework.options import show_options, yes_option

@@ -136,11 +136,6 @@ class Call:
         else:
             self.console.line(line)
 
-    def suggest(self, purpose: str, command: str) -> None:
-        """Name a command in a notice. A script finds it on the same line."""
-        gap = "\n  " if self.environment.stderr_is_terminal else " "
-        self.console.notice(f"{purpose}:{gap}{command}")
-
     def end_with(self, error: Error | Cancelled) -> None:
         """Clear the line of progress, and give the answer of a dry run. Another console reports the error."""
         if not self.has_console:

@@ -19,8 +19,8 @@ from ...kube.usage import MAX_SHOWN_KEYS, Share, Usage, survey
 from ...kube.values import short_size
 from ...kube.verdict import MAX_SINGLE_FINDINGS, Verdict, judge
 from ...output.console import Cell, Console
-from ...output.wrapping import on_one_line, wrapped
-from ...wording import counted, listed
+from ...output.wrapping import wrapped
+from ...wording import counted, listed, on_one_line
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind

@@ -186,4 +186,5 @@ def _tell_of_named_clusters(call: Call) -> None:
     if configuration is not None and configuration.clusters:
         call.console.notice(f"-C also takes the names in the configuration file: {', '.join(configuration.clusters)}")
     elif call.console.is_for_a_person:
-        call.suggest("to give your own cluster a name for -C, see", shell_command("dqshell", "config", "--help"))
+        command = shell_command("dqshell", "config", "--help")
+        call.console.notice(f"to give your own cluster a name for -C, see:\n  {command}")

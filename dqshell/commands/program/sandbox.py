@@ -87,7 +87,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             f"{', '.join(cluster.addresses)} {are} running, with an empty database '{DATABASE}'; "
             f"{they_end} with this shell. Try .nodes, or `.kill 1`"
         )
-        call.suggest("to connect from another terminal", _words_that_connect(cluster))
+        console.notice(f"to connect from another terminal:\n  {_words_that_connect(cluster)}")
         return sql.feed(interpreter, sql_call, [])
 
 
@@ -123,7 +123,7 @@ def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, late
     home = _home(call, dir)
     cluster = Sandbox.create(home, nodes, port=port, latency_ms=latency, spares=spares, tls=tls)
     if tls:
-        call.suggest("to connect", _words_that_connect(cluster))
+        call.console.notice(f"to connect:\n  {_words_that_connect(cluster)}")
     return _result(cluster, "start the sandbox", {}, cluster.states(), ",".join(cluster.addresses))
 
 

@@ -16,7 +16,6 @@ from ...driver.transport.dial import check_address
 from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
-from ...output.wrapping import on_one_line
 from ...recovery import recover_directory
 from ...recovery.data_owner import application_of
 from ...recovery.data_places import DataPlace, find_data
@@ -30,7 +29,7 @@ from ...recovery.unchanged import unchanged
 from ...sandbox.node import installed_version
 from ...system.atomic_file import explained
 from ...system.shell_command import shell_command
-from ...wording import joined
+from ...wording import joined, on_one_line
 from ..framework.call import Call, remembered_clusters
 from ..framework.options import (
     data_options,
