@@ -141,6 +141,7 @@ def check_change(cluster: Sandbox, words: list[str], is_repeated: bool) -> None:
     assert done["before"] != done["after"] or "wipe" in words, words
     for plan in plans:
         assert list(plan) == list(done), words
+        assert (plan["would"].startswith("go ahead"), done["would"]) == (True, None), words
         assert [plan[key] for key in CHANGE] == [False, True, done["steps"], done["before"], done["after"]], words
     if is_repeated:
         [again] = rows_of(cluster, *words)

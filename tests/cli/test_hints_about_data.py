@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 import sqlite3
@@ -45,6 +46,13 @@ def test_a_piped_dry_run_tells_of_a_refusal(line, run):
     done = run(f"{line} -q --readonly --dry-run")
     assert (done.code, done.stderr) == (0, Facts("would be refused", "read-only"))
     assert run(f"{line} --readonly").code == 7
+
+
+@pytest.mark.parametrize("line", ["remove NODE", "rolling-restart"])
+def test_the_answer_of_a_dry_run_is_the_last_key_in_json_and_no_column(line, run):
+    rows = json.loads(run(f"{line} --readonly --dry-run -f json").stdout)
+    assert {row.popitem() for row in rows} == {("would", "be refused, because this session is read-only")}
+    assert "refused" not in run(f"{line} --readonly --dry-run -f csv").stdout
 
 
 @pytest.mark.parametrize(

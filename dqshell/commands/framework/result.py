@@ -53,18 +53,18 @@ class Result(NamedTuple):
         Of a dry run, `steps` and `after` are what is planned. A state that is not known is None.
         """
         fields.update(changed=bool(steps) and not dry_run, dry_run=dry_run, steps=list(steps))
-        result = cls([{**fields, "before": before, "after": after}], list(fields), text)
+        result = cls([{**fields, "before": before, "after": after, "would": None}], list(fields), text)
         if not dry_run:
             return result
         return result.real_run_would("go ahead" if steps else "have nothing to do")
 
     def real_run_would(self, outcome: str) -> Result:
         """Give a dry run another answer, such as "go ahead if the quorum check succeeds"."""
-        return self._replace(would=outcome)
+        return self._replace(would=outcome, rows=[{**row, "would": outcome} for row in self.rows])
 
     def real_run_is_refused(self, reason: str) -> Result:
         """Give a dry run a refusal as its answer, which a script gets, too."""
-        return self._replace(would=f"be refused, because {reason}", warns=True)
+        return self.real_run_would(f"be refused, because {reason}")._replace(warns=True)
 
     def with_exit_code(self, code: ExitCode) -> Result:
         return self._replace(exit_code=code)
