@@ -218,6 +218,15 @@ def test_links_between_the_pages_lead_somewhere(page: Path) -> None:
         assert not heading or heading in headings(target), link
 
 
+def test_the_tests_that_the_manual_names_exist() -> None:
+    text = "".join(page.read_text("utf-8") for page in MANUAL)
+    named = re.findall(r"\b(tests/[\w/]+\.py)(?:::(\w+))?", text)
+    assert any(function for _, function in named)
+    for file, function in named:
+        assert (ROOT / file).is_file(), file
+        assert not function or f"def {function}(" in (ROOT / file).read_text("utf-8"), (file, function)
+
+
 def test_the_index_lists_every_page() -> None:
     contents = INDEX.read_text("utf-8")
     assert [page for page in MANUAL if f"]({page.relative_to(INDEX.parent)})" not in contents] == [INDEX]
