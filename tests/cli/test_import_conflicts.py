@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -10,6 +11,7 @@ from random import Random
 
 import pytest
 
+from dqshell.driver import Connection
 from tests.cli.program import within
 from tests.driver.simulated import CRASH, FROZEN, LEADERSHIP_LOST, NOT_LEADER
 from tests.facts import Facts
@@ -65,6 +67,30 @@ def test_new_rows_before_the_first_duplicate_count_once(sql, load, clause):
     assert load(f"id,mail,name {new} ,a,A ,c,C").stderr == Facts("201 new", "1 updated")
     assert load("id,mail,name ,d,D x,a,A", "ignore").stderr == Facts("1 new", "1 already there")
     assert sql("SELECT count(*), max(id) FROM t") == ["204|204"]
+
+
+def test_many_untyped_numbers_cost_the_server_no_needless_compiling(sql, load, monkeypatch):
+    names = ",".join(f"c{number}" for number in range(150))
+    lines = [",".join([str(row)] * 151) for row in range(5)]
+    sql(f"CREATE TABLE t(id INTEGER PRIMARY KEY, {names}); INSERT INTO t VALUES ({'),('.join(lines[:4])})")
+    lines[2] += "x"
+    compiled, send = [], Connection.exec
+
+    def watched(connection, text, *arguments, **options):
+        compiled.append(text)
+        return send(connection, text, *arguments, **options)
+
+    monkeypatch.setattr(Connection, "exec", watched)
+    assert load(" ".join([f"id,{names}", *lines])).stderr == Facts("1 new", "4 updated")
+    assert sql("SELECT quote(c149) FROM t") == ["0", "1", "'2x'", "3", "'4'"]
+    assert any("CREATE TEMP TRIGGER" in text for text in compiled)
+    assert not any(re.search(r"INSERT INTO (dqshell_notes|dqshell_incoming[_\d]+) ", text) for text in compiled)
+
+
+def test_a_blob_in_a_later_batch_than_the_first_number_gets_its_warning(sql, load):
+    sql("CREATE TABLE t(id INTEGER PRIMARY KEY, x)")
+    numbers = " ".join(f"{row},5" for row in range(127))
+    assert load(rf"id,x {numbers} 200,\x41").stderr == Facts("128 new", "stored as texts")
 
 
 def test_digits_find_an_integer_in_a_key_without_a_type(sql, load):

@@ -17,6 +17,7 @@ from ...errors import (
     ProgrammingError,
 )
 from ...sqltext.statement import Statement
+from ...wire.messages import Result
 from ...wire.values import Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
@@ -125,15 +126,20 @@ class InsertStatement(BulkWork):
         """Send the next rows, whose parameters `pack` has."""
         params = pack.encode()
         if len(params) > MAX_PARAMS and identify(connection).may(COUNTS_IN_A_BYTE):
-            from ..quirks.many_parameters import with_values  # only the oldest servers need it
-
-            answer = connection.exec(with_values(sql, pack.values, None), reply_timeout=reply_timeout())
+            answer = self._send_literals(connection, sql, pack, reply_timeout)
         else:
             # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
             execute = connection.exec_again if pack.count in self._usual else connection.exec
             answer = execute(sql, params, self._work_while_waiting, reply_timeout())
         self.changed += answer.rows_affected
         self._to_send.popleft()
+
+    def _send_literals(
+        self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
+    ) -> Result:
+        from ..quirks.many_parameters import with_values  # only the oldest servers need it
+
+        return connection.exec(with_values(sql, pack.values, None), reply_timeout=reply_timeout())
 
     def _work_while_waiting(self) -> bool:
         """Encode the next pack, or else do some of the caller's work. Returns whether more may be left to do."""

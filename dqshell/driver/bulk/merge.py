@@ -21,10 +21,12 @@ from typing import NamedTuple
 
 from ...errors import DataError, IntegrityError
 from ...sqltext.statement import Statement
+from ...wire.messages import Result
 from ...wire.values import Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .batch import DEFAULT, InsertStatement
+from .pack import Pack
 
 _INCOMING = "dqshell_incoming"
 _VALUE = "dqshell_value_"
@@ -39,7 +41,8 @@ class Merge(NamedTuple):
     updated  those of them that may be set in an existing row
     steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
              that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers. It is
-             also given those that have had lookalikes (see Pack), which the statements get from `incoming_lookalike`
+             also given those that have had lookalikes (see Pack), which the statements get from `incoming_lookalike`,
+             and those of them in which a lookalike was a blob or an empty text. Only these may need a note
     notes    collects what these statements say about lookalikes, with `note`
 
     `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace, as long as
@@ -51,7 +54,7 @@ class Merge(NamedTuple):
     table: str
     columns: Sequence[str]
     updated: Sequence[str]
-    steps: Callable[[Collection[int], Collection[int]], Sequence[str]]
+    steps: Callable[[Collection[int], Collection[int], Collection[int]], Sequence[str]]
     notes: set[tuple[Value, ...]]
     may_try_insert: bool
 
@@ -71,6 +74,10 @@ def note(place: int, clauses: str) -> str:
     return f"INSERT INTO {_NOTES} SELECT {place}, typeof({incoming_lookalike(place)}) {clauses}"
 
 
+def _may_need_a_note(lookalike: Value) -> bool:
+    return isinstance(lookalike, bytes) or lookalike == ""
+
+
 class MergeStatement(InsertStatement):
     """Carries out a Merge. The session's guards see an INSERT into the real table."""
 
@@ -81,6 +88,7 @@ class MergeStatement(InsertStatement):
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
         self._ambiguous: list[int] = []  # places that have had lookalikes
+        self._noted: set[int] = set()  # those of them that may need a note
         self._setups: dict[str, str] = {}  # by the name of the temporary table
 
     def samples(self) -> list[tuple[str, int]]:
@@ -98,7 +106,8 @@ class MergeStatement(InsertStatement):
                 return
         for pack in self._to_send:
             self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
-        name = f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}"  # other steps get another table
+            self._noted.update(place for place, column in pack.lookalikes.items() if any(map(_may_need_a_note, column)))
+        name = self._incoming
         if name not in self._setups:
             self._setups[name] = self._setup(name)
         # Each time, because the temporary objects end with their connection, and a rollback may take them back.
@@ -113,11 +122,30 @@ class MergeStatement(InsertStatement):
         notes = connection.query(f"SELECT DISTINCT * FROM {_NOTES}", reply_timeout=reply_timeout())
         self._merge.notes.update(notes.fetchall())
 
+    @property
+    def _incoming(self) -> str:
+        """The name of the temporary table. Other steps get another one."""
+        return f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}_{len(self._noted)}"
+
+    def _send_literals(
+        self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
+    ) -> Result:
+        """They go through a second table, or the server would compile the whole trigger anew for each pack."""
+        name = self._incoming
+        if not sql.startswith(f"INSERT INTO {name} "):
+            return super()._send_literals(connection, sql, pack, reply_timeout)
+        waiting = f"{name}_waiting"
+        setup = f"CREATE TEMP TABLE IF NOT EXISTS {waiting} AS SELECT * FROM {name} LIMIT 0; DELETE FROM {waiting}"
+        connection.exec(setup, reply_timeout=reply_timeout())
+        super()._send_literals(connection, sql.replace(name, waiting), pack, reply_timeout)
+        handing_on = f"INSERT INTO {name} SELECT * FROM {waiting} ORDER BY rowid"
+        return connection.exec_again(handing_on, reply_timeout=reply_timeout())
+
     def _setup(self, name: str) -> str:
         merge = self._merge
         columns = [f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns)]
         columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._ambiguous]
-        steps = "; ".join(merge.steps(self._unused, self._ambiguous))
+        steps = "; ".join(merge.steps(self._unused, self._ambiguous, self._noted))
         return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {", ".join(columns)} FROM {merge.table} LIMIT 0;
             CREATE TEMP TABLE IF NOT EXISTS {_NOTES}(place, type);
             CREATE TEMP TRIGGER IF NOT EXISTS {name} BEFORE INSERT ON {name} BEGIN {steps}; END;

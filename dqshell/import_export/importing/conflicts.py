@@ -138,7 +138,7 @@ class Conflicts:
         """The columns that have got a new value from a field whose lookalike is a "blob", or an empty "text"."""
         return {name for place, name in enumerate(self._columns) if (place, type) in self._notes}
 
-    def _steps(self, unused: Collection[int], ambiguous: Collection[int]) -> list[str]:
+    def _steps(self, unused: Collection[int], ambiguous: Collection[int], noted: Collection[int]) -> list[str]:
         columns = self._columns
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
         lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
@@ -147,9 +147,9 @@ class Conflicts:
         for key in self._covered_by(list(given)):
             changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
             for match in self._matches(key, given, lookalikes):
-                steps += self._notes_of_update(match, changes, ambiguous)
+                steps += self._notes_of_update(match, changes, noted)
                 steps += self._steps_for_existing_row(match, changes)
-        steps += [note(place, f"WHERE {_is_worth_a_note(place)}") for place in ambiguous]
+        steps += [note(place, f"WHERE {_is_worth_a_note(place)}") for place in noted]
         names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
@@ -157,9 +157,9 @@ class Conflicts:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return steps
 
-    def _notes_of_update(self, match: str, changes: dict[str, str], ambiguous: Collection[int]) -> Iterator[str]:
+    def _notes_of_update(self, match: str, changes: dict[str, str], noted: Collection[int]) -> Iterator[str]:
         """Steps that note where a column gets a new value, which is not the lookalike."""
-        for place in ambiguous:
+        for place in noted:
             name = self._columns[place]
             if value := changes.get(name):
                 is_other = f"NOT {is_same(quoted(name), value)} AND {value} IS NOT {incoming_lookalike(place)}"
