@@ -431,5 +431,6 @@ def test_a_vote_that_an_evacuation_has_cost_is_to_be_restored(lxd):
         ids = {member.address: member.id for member in leader.cluster()}
         leader.remove(ids[node])
     assert lxd.run("db.bin", "UPDATE nodes SET state = 2 WHERE name = 'm4'").code == 0
-    done = lxd.run(*LXD, "rolling-restart", "--dry-run")
-    assert (done.code, done.stderr) == (7, Facts("lxc cluster restore m4")), done
+    for words in ["rolling-restart"], ["drain", lxd.run("leader").stdout.strip()]:
+        done = lxd.run(*LXD, *words, "--dry-run")
+        assert (done.code, done.stderr) == (7, Facts("lxc cluster restore m4")), done

@@ -62,6 +62,7 @@ _CURES = (
     _Cure("remove {} (another node runs there)", lambda one: one.replaced, lambda _: None),
 )
 _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(0, "", VOTER)])
+ADD_A_VOTER = f"{_ANOTHER_VOTER.text.capitalize()} first."  # the whole remedy, if nothing else is needed
 
 
 def remedy(plan: Plan) -> str:
