@@ -8,21 +8,13 @@ from tests.hosts import pages
 from tests.hosts.applications import Application, Incus, Shop
 from tests.hosts.failures import BALLAST, OLD_CERTIFICATE
 from tests.hosts.machines import Done, Host, power_on, reboot, wait_for
+from tests.screens.commands import command_in
 
 PATIENCE_SECONDS = 90  # a typed command that takes longer hangs
 CONFIG = "/etc/dqshell/config.toml"
-_ADDRESS = r"10\.0\.0\.\d+:\d+"
-# A command stands in backticks, or after a colon or on a line of its own, up to the end of its sentence.
-_COMMAND = re.compile(r"`(sudo [^`]*)`|(?:: |^ +)(sudo .*?)(?:\. [A-Z].*)?$", re.MULTILINE)
+_ADDRESS = r"\d+\.\d+\.\d+\.\d+:\d+"
 
 Said = dict[Host, str]
-
-
-def command_in(text: str, containing: str = "") -> str:
-    """The one command in this text that contains these words."""
-    found = {command for match in _COMMAND.finditer(text) if containing in (command := match[1] or match[2])}
-    assert len(found) == 1, f"there must be one command with {containing!r}, but there are {sorted(found)}:\n{text}"
-    return found.pop()
 
 
 def line_in(text: str, containing: str) -> str:
@@ -36,6 +28,15 @@ def hint_about(address: str, text: str) -> str:
     """The hint below the problem of this node, with its command; "" if there is none."""
     found = re.search(rf"^problem: .*{re.escape(address)} .*\n(hint: .*(?:\n  .*)?)", text, re.MULTILINE)
     return found[1] if found else ""
+
+
+def to_start(text: str) -> str:
+    """The addresses in the first advice to start nodes. For a plain program, that advice has no command."""
+    others = rf"[Ss]tart ({_ADDRESS}(?: and {_ADDRESS})*)"
+    own = rf"this machine, ({_ADDRESS}).* Start it"
+    found = re.search(f"{others}|{own}", " ".join(text.split()))
+    assert found, f"no node is to be started:\n{text}"
+    return found[1] or found[2]
 
 
 def only_if(containing: str, text: str) -> str:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from concurrent.futures import ThreadPoolExecutor
 from shlex import quote
 
 from tests.hosts.applications import Incus, Shop
 from tests.hosts.machines import NETWORK, Host, wait_for
+from tests.screens.commands import command_in
 
 DQSHELL = "sudo dqshell -C incus"
 GHOST = f"{NETWORK}.1:{Incus.port + 1}"  # nothing listens there
@@ -18,10 +18,6 @@ def advice(host: Host, command: str, about: str) -> str:
     """The line that has these words; "" if there is none."""
     text = host.run(command, code=None).text.replace(":\n  ", ": ")
     return next((line for line in text.splitlines() if about in line), "")
-
-
-def command_in(line: str) -> str:
-    return re.findall(r"(?:: |`)((?:sudo|dqshell|incus) [^`]*)", line)[-1]
 
 
 def follow_everywhere(incus: Incus, about: str) -> None:

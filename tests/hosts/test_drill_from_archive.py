@@ -11,6 +11,7 @@ from tests.facts import Facts
 from tests.hosts import pages
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Host, Rack, power_on, reboot
+from tests.screens.commands import command_in, commands_in
 
 SETTLING = 120  # seconds; members that distrust each other may seem well at first
 
@@ -57,12 +58,14 @@ def follow(application: Application, host: Host, step: str) -> None:
         for other in application.hosts:
             if other is not host:
                 application.join(other, host)
-    elif command := re.search(r": (sudo .*?)(\. [A-Z].*)?$", step):
-        host.run(command[1])
+    elif "cannot start with the old data" in step:
+        pass  # that data was lost with its machines
+    elif commands_in(step):
+        host.run(command_in(step))
     elif step.startswith("Start"):
         host.run(f"sudo systemctl start {application.units}")
     else:
-        assert step.startswith("Install") or "cannot start with the old data" in step, step
+        assert step.startswith("Install"), step
 
 
 def check_after_a_reboot(application: Application) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import time
 
 import pytest
@@ -11,6 +10,7 @@ import pytest
 from tests.hosts import pages
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Done, Host, Rack, power_on, reboot, wait_for
+from tests.screens.commands import command_in
 
 PAGE = "archive"
 LATER = 120  # seconds; a member goes on trusting the others for a while
@@ -115,7 +115,7 @@ def test_a_member_that_joined_later_is_removed_and_joins_again(rack: Rack, kind:
     application.join(three, one)
     application.hosts.append(three)
     application.wait_for_voters(3)
-    one.run(restore(application, one, code=7).err.splitlines()[-1])
+    one.run(command_in(restore(application, one, code=7).err, "cluster remove"))
     assert "keep their present" not in restore(application, one).err
     application.join(three, one)
     check_after_reboot(application)
@@ -131,8 +131,7 @@ def test_members_that_were_renamed_or_have_left(rack: Rack, kind: type[Incus]) -
     application.hosts.pop().cut_power()
     said = restore(application, one).err
     assert "former will belong to n2" in said
-    [remove] = re.findall(r"run:\s+(.*cluster remove.*)", said)
-    one.run(remove)
+    one.run(command_in(said, "cluster remove"))
     check_after_reboot(application)
 
 

@@ -11,14 +11,13 @@ These cannot be produced here:
 
 from __future__ import annotations
 
-import re
-
 from tests.facts import Facts
 from tests.hosts import pages
 from tests.hosts.applications import Application, Incus, Shop
 from tests.hosts.failures import crash_node, freeze_node, lose_host
 from tests.hosts.machines import Host, Rack, power_on, wait_for
-from tests.hosts.on_call import Operator
+from tests.hosts.on_call import Operator, line_in, to_start
+from tests.screens.commands import command_in
 
 
 def crash(app: Application, *hosts: Host) -> None:
@@ -43,7 +42,7 @@ def test_stopped_and_frozen_voters(shop: Shop) -> None:
     down = shop.hosts[:2]
     crash(shop, *down)
     for text in operator.health_everywhere("too few voters").values():
-        operator.start(*operator.hosts_in(re.search(r"start .*?\. |this machine, .* Start it", text)[0]))
+        operator.start(*operator.hosts_in(to_start(text)))
     shop.check()
 
     shop.wait_for_voters(3)
@@ -60,7 +59,7 @@ def test_a_spare_whose_voter_is_down(rack: Rack) -> None:
     operator = Operator(shop)
     crash(shop, shop.hosts[0])
     for text in operator.health_everywhere().values():
-        operator.start(*operator.hosts_in(re.search(r"start .*?\. ", text)[0]))
+        operator.start(*operator.hosts_in(to_start(text)))
     operator.check_with_reboots()
 
 
@@ -112,7 +111,7 @@ def test_one_node_moves_and_another_is_lost(shop: Shop) -> None:
     shop.check(first)
     said = operator.health_everywhere()
     assert not any("recover" in text for text in said.values())
-    first.run(re.search("on another member: (.*)", said[moved])[1] + " --yes")
+    operator.agree(first, command_in(line_in(said[moved], "on another member"), "remove"))
     lose(shop, moved)
     operator.replace(moved)
     shop.wait_for_voters(3)
@@ -160,7 +159,7 @@ def test_incus_with_a_damaged_member_and_then_without_a_majority(incus: Incus) -
     own.as_root(f"truncate -s 40 $(ls {incus.directory(own)}/0* | tail -1)")
     said = operator.health_everywhere()
     assert not any("recover" in text for text in said.values())
-    own.run(re.search("from the others.*Run: (.*)", said[own])[1])
+    own.run(command_in(line_in(said[own], "from the others"), "mv "))
     # Until its next heartbeat, Incus may still list the emptied member as a voter.
     operator.health_everywhere("3 voters, 3 online")
     incus.wait_for_voters(3)
@@ -175,7 +174,7 @@ def test_incus_with_a_damaged_member_and_then_without_a_majority(incus: Incus) -
 def test_all_addresses_of_incus_change(incus: Incus) -> None:
     operator = Operator(incus)
     renumber(*incus.hosts)
-    [edit] = {text.split("`")[1] for text in operator.health_everywhere("repeat it on each").values()}
+    [edit] = {command_in(text, "cluster edit") for text in operator.health_everywhere("repeat it on each").values()}
     operator.stop(*incus.hosts)
     members = incus.hosts[0].run("sudo incus admin cluster show").out.replace(":8443", "0:8443")
     for host in incus.hosts:

@@ -19,7 +19,8 @@ import pytest
 from tests.hosts import failures
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Host, Rack, power_on
-from tests.hosts.on_call import Operator, Said, command_in, hint_about, line_in
+from tests.hosts.on_call import Operator, Said, hint_about, line_in
+from tests.screens.commands import command_in
 
 SEEDS = [int(seed) for seed in os.environ.get("DQSHELL_TEST_PAIRS", "").split(",") if seed]
 PAUSE_SECONDS = 15  # before each round, for elections and heartbeats

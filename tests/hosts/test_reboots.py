@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import re
-
 from tests.facts import Facts
 from tests.hosts.applications import Incus, Shop
 from tests.hosts.machines import Host, Rack, power_on, wait_for
 from tests.hosts.pages import block, line
 from tests.screen import Screen
+from tests.screens.commands import command_in
 
 PASSWORD = "correct-horse"
 
@@ -26,11 +25,6 @@ def name_cluster(shop: Shop, *hosts: Host) -> None:
     text = f'[clusters.prod]\nservers = "{shop.servers}"\ndatabase = "{shop.database}"\n'
     for host in hosts:
         host.write("/etc/dqshell/config.toml", text)
-
-
-def advised(text: str) -> str:
-    [command] = re.findall(r"run:\s+(.*)", text)
-    return command
 
 
 def enter(screen: Screen, keys: str, until: str) -> str:
@@ -63,7 +57,7 @@ def test_a_rolling_restart_from_the_leaders_machine_and_a_clone(incus: Incus, ra
     said = wait_for(lambda: (done := own.run(health, code=None)).code == 0 and done.out, "a green cluster")
     assert "undrain" not in said
     with own.terminal() as screen:
-        enter(screen, f"{advised(said)}\n", until="without another restart. Go on? [y/N]")
+        enter(screen, f"{command_in(said, 'rolling-restart')}\n", until="without another restart. Go on? [y/N]")
         enter(screen, "y\n", until="Restarted 1 node, and 2 in an earlier run")
     incus.wait_until_online()
     incus.check()
@@ -141,7 +135,7 @@ def test_a_reinstalled_spare_joins_as_advised(rack: Rack) -> None:
     spare.as_root("systemctl start shop")
     health = "sudo dqshell -C prod health"
     wait_for(lambda: "cannot join" in spare.run(health, code=None).out, "the join to fail")
-    remove = f"{advised(spare.run(health, code=6).out)} --yes"
+    remove = f"{command_in(spare.run(health, code=6).out, 'remove')} --yes"
     spare.run(remove)
     shop.check()
     spare.run(remove, code=None)  # it must not take the new member

@@ -10,7 +10,8 @@ import pytest
 from tests.hosts import failures
 from tests.hosts.applications import Application, Incus, Lxd, Shop
 from tests.hosts.machines import Host, Rack, power_on, wait_for
-from tests.hosts.on_call import Operator, Said, command_in, copy, line_in, only_if
+from tests.hosts.on_call import Operator, Said, copy, line_in, only_if
+from tests.screens.commands import command_in
 
 
 def leader_first(app: Application) -> list[Host]:

@@ -1,7 +1,6 @@
 """`health` on a real LXD that is broken in one way after another. Every printed step is typed."""
 
 import json
-import re
 import sqlite3
 import subprocess
 import sys
@@ -19,6 +18,7 @@ from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.peers.conftest import demand_lxd
 from tests.peers.test_recovery import LxdMembers, lxc, lxd_daemon
+from tests.screens.commands import command_in
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 
@@ -37,9 +37,9 @@ class Cluster(LxdMembers):
         assert done.code == 6, done
         return next(line for line in done.stdout.splitlines() if line.startswith("problem: ") and words in line)
 
-    def follow(self, problem):
-        """Type the command at the end of a problem."""
-        command = re.split("[Rr]un: ", problem)[-1]
+    def follow(self, message, containing=""):
+        """Type the command that a message suggests."""
+        command = command_in(message, containing)
         script = f'dqshell() {{ {sys.executable} -m dqshell "$@"; }}; {command}'
         env = surroundings(LXD_DIR=str(self.running[1].home), HOME=str(self.home))
         done = subprocess.run(["sh", "-c", script], env=env, capture_output=True, text=True, timeout=90, check=False)
@@ -124,7 +124,7 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     members.follow(members.problem("upgrade is half done: m3"))
     assert "upgrade" not in members.dqshell("health").stdout
 
-    members.follow(members.dqshell("remove", "m3", "--yes").stderr.splitlines()[2])
+    members.follow(members.dqshell("remove", "m3", "--yes").stderr, "cluster remove")
     members.join(4, first)
     wait_until(members.is_green, "the new member has not made it green")
     lxc(first, "cluster", "list")

@@ -1,6 +1,5 @@
 """What applications keep in files of their own, beside dqlite's log."""
 
-import re
 import shlex
 import sqlite3
 import subprocess
@@ -14,6 +13,7 @@ from tests.facts import Facts
 from tests.peers.conftest import demand_lxd
 from tests.peers.test_recovery import GoNodes, LxdMembers, last_entry, lxc
 from tests.sandbox.conftest import eventually
+from tests.screens.commands import command_in
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 
@@ -64,7 +64,7 @@ def test_an_lxd_without_a_cluster_comes_back_also_after_an_earlier_recover(membe
     in_local_db(server, "INSERT INTO raft_nodes (id, address, role, name) VALUES (1, '1', 0, '')")  # as 0.6.0 did
     done = within("inspect", data)
     assert (done.code, done.stdout) == (1, Facts("raft_nodes"))
-    [cure] = re.findall(r"sqlite3 .*", done.stdout)
+    cure = command_in(done.stdout, "sqlite3")
     (members.home / "var/lib").mkdir(parents=True)
     (members.home / "var/lib/lxd").symlink_to(server.home)
     for words in ("-C", "lxd"), ("--directory", data):
@@ -84,11 +84,10 @@ def test_the_instances_of_a_lost_member_can_be_read_after_its_removal(members):
     steps = within("recover", data_of(first), "--keep", first.address, "--yes").stdout
     assert steps == Facts("deletes the records")
     first = members.start(1)
-    [remove] = re.findall(r"lxc (cluster remove .*)", steps)
-    lxc(first, *remove.split())
+    lxc(first, *command_in(steps, "lxc cluster remove").split()[1:])
     assert "shop" not in first.lxc("list")
-    [read] = re.findall(r"dqshell (--directory .*)", steps)
-    assert within(*shlex.split(read)).stdout == Facts("m2", "shop")
+    read = command_in(steps, "dqshell --directory")
+    assert within(*shlex.split(read)[1:]).stdout == Facts("m2", "shop")
 
 
 def test_the_archive_of_a_member_of_lxd_fails_once_it_is_a_spare(members, tmp_path):

@@ -10,7 +10,7 @@ from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
 _PROGRAMS = "apt-get|chmod|chown|cp|etcdctl|journalctl|mkdir|mv|openssl|rm|scp|sh|ss|systemctl|tar"
 # These also stand in sentences, so they count only before an option, a path, a quotation, or one of their verbs.
 _NAMES = "dqshell|sudo|ssh|snap|find|sqlite3|kubectl|juju|k8s|lxc|lxd|incus|micro[a-z0-9]+"
-_VERBS = "admin|apply|cluster|dbctl|delete|get|restart|start|stop|[a-z]+-(?:node|machine|unit)"
+_VERBS = "admin|apply|cluster|dbctl|delete|get|restart|sql|start|stop|[a-z]+-(?:node|machine|unit)"
 _BEGINNINGS = (
     rf"(?:{_PROGRAMS}) \S",
     rf"(?:{_NAMES}) (?:[-/'\"]|\S+[=@]|(?:{_VERBS}|{_NAMES}|{_PROGRAMS})\b)",
@@ -35,8 +35,20 @@ def _matches(screen: str) -> list[re.Match[str]]:
 
 
 def commands_in(screen: str) -> list[str]:
-    """What a reader would copy. Of a broken command that begins a line, this is only the first part."""
-    return [found["quoted"] or found["apart"] or found["unmarked"] for found in _matches(screen)]
+    """What a reader would copy. Of a broken command that begins a line, this is only the first part.
+
+    In a pipe, a command may also stand unmarked at the end of a sentence.
+    """
+    return [
+        found["quoted"] or found["apart"] or re.split(r"\. [A-Z]", found["unmarked"])[0] for found in _matches(screen)
+    ]
+
+
+def command_in(message: str, containing: str = "") -> str:
+    """The one suggested command that contains these words."""
+    found = {command for command in commands_in(message) if containing in command}
+    assert len(found) == 1, f"there must be one command with {containing!r}, but there are {sorted(found)}:\n{message}"
+    return found.pop()
 
 
 def unsafe_in(screen: str) -> list[str]:

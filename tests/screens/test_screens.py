@@ -9,8 +9,10 @@ import sys
 import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS, split
+from dqshell.output.wrapping import on_one_line
+from tests.hosts.on_call import to_start
 from tests.screens import desk as desks
-from tests.screens.commands import unsafe_in
+from tests.screens.commands import command_in, unsafe_in
 
 SCREENS = {file.stem: file.read_text("utf-8") for file in sorted(desks.HERE.glob("*.txt"))}
 
@@ -35,6 +37,38 @@ def test_every_screen_is_named_by_a_test():
 
 def test_every_command_on_a_screen_is_marked():
     assert not {name: unsafe for name, screen in SCREENS.items() if (unsafe := unsafe_in(screen))}
+
+
+@pytest.mark.parametrize("as_printed", [str, on_one_line], ids=["terminal", "pipe"])
+@pytest.mark.parametrize(
+    ("name", "containing", "command"),
+    [
+        ("drain", "", "dqshell undrain 192.0.2.11:9001"),
+        ("health-down", "health", "dqshell health"),
+        ("health-down", "remove", "dqshell remove 192.0.2.13:9001"),
+        ("health-no-quorum", "", "dqshell recover --keep 192.0.2.11:9001 DATA_DIR"),
+        ("recover", "add", "dqshell -s 192.0.2.11:9001 add ADDRESS --id ID --role voter"),
+    ],
+)
+def test_a_suggested_command_is_picked_out(name, containing, command, as_printed):
+    """The tests with hosts and peers rely on this, and run too seldom to notice a change."""
+    assert command_in(as_printed(SCREENS[name]), containing) == command
+
+
+@pytest.mark.parametrize("name", ["health-green", "health-down"])
+def test_no_command_is_picked_out_of_none_or_several(name):
+    with pytest.raises(AssertionError, match="one command"):
+        command_in(SCREENS[name])
+
+
+def test_a_command_in_a_pipe_ends_with_its_sentence():
+    step = "2. Start n1: sudo systemctl restart incus. It leads within seconds."
+    assert command_in(step) == "sudo systemctl restart incus"
+
+
+@pytest.mark.parametrize("name", ["health-no-quorum", "health-stopped-here"])
+def test_the_node_to_start_is_picked_out(name):
+    assert to_start(SCREENS[name]) == "192.0.2.12:9001"
 
 
 @pytest.mark.parametrize(
