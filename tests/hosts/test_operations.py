@@ -63,6 +63,15 @@ def confirm(shop: Shop, host: Host, example: str, names: dict[str, str] | None =
         assert screen.before_cursor == "code 0 "
 
 
+def wait_until_reset(leader: Host, returned: Host) -> None:
+    """After a power cut, the leader keeps its dead connection until TCP's next retransmission is refused.
+
+    Those pauses double, so the node may hear nothing from its leader for as long again as it was down.
+    """
+    connections = f"ss -Htni state established dst {returned.ip}"
+    wait_for(lambda: "backoff:" not in leader.as_root(connections).out, "the end of the dead connection")
+
+
 def test_a_drained_machine_can_go_down(shop: Shop) -> None:
     one, two, three = shop.hosts
     assert follow(shop, two, "dqshell nodes").out.count("|voter|") == 3
@@ -70,6 +79,7 @@ def test_a_drained_machine_can_go_down(shop: Shop) -> None:
     one.cut_power()
     shop.check(two, three)
     power_on(one)
+    wait_until_reset(shop.leader(), one)
     follow(shop, two, "-q undrain --yes")
     confirm(shop, two, "undrain NODE library", {"NODE": one.ip, "library": shop.database})
 
@@ -98,6 +108,14 @@ def id_of(shop: Shop, host: Host) -> str:
     return re.search(r"(?i)\bid: (\d+)", host.run(f"sudo cat {shop.directory(host)}/info.yaml").out)[1]
 
 
+def postpone_adjustment_of_roles(shop: Shop, *hosts: Host) -> None:
+    """go-dqlite demotes any one of four voters. Each node looks every 30 s from its start, so all start anew."""
+    leader = shop.leader()
+    for host in sorted(hosts, key=lambda host: host is not leader):  # a leader would replace a missing voter
+        host.as_root("systemctl kill -s KILL shop")  # it hands no role over, and systemd starts it again
+    shop.check(*hosts)
+
+
 def test_a_fourth_machine_takes_the_place_of_the_third(rack: Rack, shop: Shop) -> None:
     one, two, three = shop.hosts
     [four] = rack.add()
@@ -107,7 +125,9 @@ def test_a_fourth_machine_takes_the_place_of_the_third(rack: Rack, shop: Shop) -
     follow(shop, two, "plan remove")
     assert shop.roles() == before
 
-    confirm(shop, two, "dqshell add 10.0.0.4", {"4711": id_of(shop, four)})
+    names = {"4711": id_of(shop, four)}
+    postpone_adjustment_of_roles(shop, one, two, three, four)
+    confirm(shop, two, "dqshell add 10.0.0.4", names)
     confirm(shop, two, "dqshell assign 10.0.0.3")
     confirm(shop, two, "dqshell remove 10.0.0.3")
     three.cut_power()
