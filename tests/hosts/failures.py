@@ -31,6 +31,9 @@ def pull_cable(app: Application, host: Host) -> None:
 
 def crash_node(app: Application, host: Host) -> None:
     """The node ends without handing its vote over, and systemd does not start it again."""
+    if not isinstance(app, Incus):  # a stop would wake the frozen shop, which hands its vote over at once
+        host.as_root(f"systemctl kill -s KILL {app.service}; systemctl stop {app.units}")
+        return
     host.as_root(f"systemctl kill --kill-whom=main -s STOP {app.service}; systemctl stop --no-block {app.units}")
     host.as_root(f"systemctl kill --kill-whom=main -s KILL {app.service} || true; systemctl stop {app.units}")
 
