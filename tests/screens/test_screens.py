@@ -25,6 +25,11 @@ def commands_at_work(screen):
             yield "plan" if words[0] == "plan" else split(words)[0]
 
 
+def with_names(text):
+    """The addresses of the screens become node1, node2 and so on."""
+    return re.sub(r"192\.0\.2\.1(\d):\d+", r"node\1", text)
+
+
 def test_every_command_has_a_screen():
     shown = {command for screen in SCREENS.values() for command in commands_at_work(screen)}
     assert not [command for command in COMMANDS if command not in shown]
@@ -43,16 +48,16 @@ def test_every_command_on_a_screen_is_marked():
 @pytest.mark.parametrize(
     ("name", "containing", "command"),
     [
-        ("drain", "", "dqshell undrain 192.0.2.11:9001"),
+        ("drain", "", "dqshell undrain node1"),
         ("health-down", "health", "dqshell health"),
-        ("health-down", "remove", "dqshell remove 192.0.2.13:9001"),
-        ("health-no-quorum", "", "dqshell recover --keep 192.0.2.11:9001 DATA_DIR"),
-        ("recover", "add", "dqshell -s 192.0.2.11:9001 add ADDRESS --id ID --role voter"),
+        ("health-down", "remove", "dqshell remove node3"),
+        ("health-no-quorum", "", "dqshell recover --keep node1 DATA_DIR"),
+        ("recover", "add", "dqshell -s node1 add ADDRESS --id ID --role voter"),
     ],
 )
 def test_a_suggested_command_is_picked_out(name, containing, command, as_printed):
     """The tests with hosts and peers rely on this, and run too seldom to notice a change."""
-    assert command_in(as_printed(SCREENS[name]), containing) == command
+    assert with_names(command_in(as_printed(SCREENS[name]), containing)) == command
 
 
 @pytest.mark.parametrize("name", ["health-green", "health-down"])
@@ -68,7 +73,7 @@ def test_a_command_in_a_pipe_ends_with_its_sentence():
 
 @pytest.mark.parametrize("name", ["health-no-quorum", "health-stopped-here"])
 def test_the_node_to_start_is_picked_out(name):
-    assert to_start(SCREENS[name]) == "192.0.2.12:9001"
+    assert with_names(to_start(SCREENS[name])) == "node2"
 
 
 @pytest.mark.parametrize(
