@@ -197,7 +197,8 @@ def run(root: Path, tests: list[str], options: list[str], variables: dict[str, s
 def judge(release: str, failed: set[str], *, is_complete: bool) -> list[str]:
     """One line for each difference that is not on the list, and, after a complete run, for each needless entry."""
     problems = [
-        f"{release}: {test} fails. Mend the program; if the release was wrong, say so in {HERE.name}/differences.py."
+        f"{release}: {test} fails. Mend the program. If the release was wrong, or only the wording differs, say so in "
+        f"{HERE.name}/differences.py."
         for test in sorted(failed)
         if not any(one.covers(release, test) for one in DIFFERENCES)
     ]

@@ -1,4 +1,4 @@
-"""The releases, and the only differences from them that are allowed. The changelog tells users about them."""
+"""The releases, and the only differences from them that are allowed."""
 
 from __future__ import annotations
 
@@ -45,14 +45,17 @@ UNRELIABLE = {
 
 @dataclass(frozen=True)
 class Difference:
-    """`mended` is the wrong result of a release. `tests` has the tests that fail since then, under the newest release
-    in which each one fails. The name of a test stands for all its parameters, and that of a file for all its tests.
+    """`reason` is the wrong result of a release, which the changelog lists under "Upgrading". Or it begins with "Only
+    wording", if the tests depend on the words or the layout of a text for people. That needs no entry there.
+
+    `tests` has the tests that fail since then, under the newest release in which each one fails. The name of a test
+    stands for all its parameters, and that of a file for all its tests.
 
     `sometimes`: whether they fail depends on the server's version or on timing, so it is no surprise if they pass.
     Also set it for a test that only `./dev released manual` runs.
     """
 
-    mended: str
+    reason: str
     tests: dict[str, str]
     sometimes: bool = False
 
@@ -72,6 +75,14 @@ def _names(test: str) -> set[str]:
 
 
 DIFFERENCES = [
+    Difference(
+        "Only wording: in the notice of `sandbox up --tls`, the command has a line of its own.",
+        {"52c5e1b": "test_a_sandbox_with_tls_is_reached_by_its_name"},
+    ),
+    Difference(
+        "Only wording: the advice of `health` names no node to recover if this machine's voter only needs a start.",
+        {"ee6b721": "test_the_manual_shows_the_health_of_a_broken_microk8s"},
+    ),
     Difference(
         "A usage error took any first word for a database, and proposed a command that would create it.",
         {"52c5e1b": "test_a_backup_is_restored test_a_question_gets_its_answer"},
@@ -120,7 +131,7 @@ DIFFERENCES = [
         sometimes=True,  # `newest` leaves out one of their files, which has not changed
     ),
     Difference(
-        "Only what people read: the terminal's table of `nodes` called a stopped node a voter that does not lead, and "
+        "Only wording: the terminal's table of `nodes` called a stopped node a voter that does not lead, and "
         "the question of `transfer` and the notices of `drain` were hard to read.",
         {
             "e150fa5": "test_where_nobody_can_take_the_vote_that_is_said",
