@@ -132,6 +132,7 @@ def start_process(words: list[str], log: Path, **variables: str) -> subprocess.P
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
+            start_new_session=True,  # so that it gets its own share of a busy machine
         )
 
 

@@ -60,8 +60,8 @@ class Member:
         self.start()
 
     def start(self) -> None:
-        # What it mounts goes away with it. In a session of its own, it gets its own share of a busy machine.
-        words = ["setsid", "unshare", "--mount", self.application.daemon]
+        # What it mounts goes away with it.
+        words = ["unshare", "--mount", self.application.daemon]
         self.process = start_process(words, self.home.with_suffix(".log"), **self.variables)
 
     def stop(self) -> None:
