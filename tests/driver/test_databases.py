@@ -6,18 +6,22 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import SPARE, VOTER, ServerInfo, Session
+from dqshell.driver import SPARE, VOTER, Network, ServerInfo, Session
 from dqshell.driver.routing.cluster_cache import Databases, Remembered
 from dqshell.driver.routing.databases import exists, find
+from dqshell.system import clock
 from tests.driver.landscape import address
 from tests.driver.landscape import members as listed
 from tests.driver.nodes import leader_of
+from tests.driver.simulated import N1, NEWEST, sim
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
+
+__all__ = ["sim"]
 
 
 def members(*addresses: str) -> list[ServerInfo]:
@@ -94,6 +98,17 @@ def test_nodes_that_do_not_answer_and_spares_are_not_relied_on(fresh_cluster: Cl
     cluster.pause(frozen)
     assert find(database, cluster.addresses[leader - 1], known, cluster.network) == database
     assert not exists("nowhere", cluster.addresses[leader - 1], known, cluster.network)
+
+
+def test_a_busy_leader_gets_the_whole_timeout_to_accept_the_connection(sim) -> None:
+    def slow_dial(node: str, deadline: float):
+        clock.sleep(3)
+        assert clock.monotonic() < deadline
+        return sim.network.dial(node, deadline)
+
+    sim.kind = NEWEST
+    sim.session()  # which makes the database
+    assert exists("db", N1, (), Network(5.0, slow_dial))
 
 
 def test_the_beginning_of_a_name_is_another_name(cluster: Sandbox, database: str) -> None:

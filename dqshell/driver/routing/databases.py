@@ -184,17 +184,17 @@ class _Copies:
         self._preparing = preparing
         self._address = address
         self._network = network
+        self._silence = min(_COPYING_SILENCE_SECONDS, network.timeout)
         self._connection: Connection | None = None
         self._large = _LARGE_DATABASE_BYTES
 
     def connect(self) -> Connection:
         """The connection, or a new one if it was closed while a large database arrived."""
         if self._connection is None or self._connection.closed:
-            timeout = min(_COPYING_SILENCE_SECONDS, self._network.timeout)
-            if self._members:
-                self._connection = self._network.connect_to_member(self._address, self._members, timeout)
+            if self._members:  # a follower is not waited for, because another node can answer instead
+                self._connection = self._network.connect_to_member(self._address, self._members, self._silence)
             else:
-                self._connection = self._network.connect(self._address, timeout)
+                self._connection = self._network.connect(self._address)
         return self._connection
 
     def close(self) -> None:
@@ -225,7 +225,7 @@ class _Copies:
         checksum = size = main_size = 0
         deadline: Deadline | None = None  # set when the node begins to send
         connection = self.connect()
-        connection.timeout = max(connection.timeout, self._preparing)
+        connection.timeout = max(self._silence, self._preparing)
         try:
             for event in connection.dump(database):
                 if isinstance(event, bytes):
