@@ -65,6 +65,11 @@ CHOICES = {
     "the cluster has two faults": ([Finding("x", "One"), found(Fact.IN_MAINTENANCE, "Two", "")], None, ["One", "Two"]),
     "two clusters": ([ABSENT, conflict("x"), found(Fact.FAULT, "Restart", "b.invalid:1")], None, [NO_SIDE]),
     "a conflict without a leader": ([NO_LEADER, STOPPED, conflict("x")], outage(c="ABC"), [NO_SIDE]),
+    "the application has demoted all voters": (
+        [NO_LEADER],
+        outage(a="-abc", b="A-bc", c="ABC"),
+        [Facts("no member is a voter", "recover --keep a.invalid:1,b.invalid:1,c.invalid:1 DIR1 DIR2 DIR3")],
+    ),
     "a lost majority": (
         [NO_LEADER, ABSENT, DRAINED, found(Fact.WRONGLY_LISTED, "Join", "c.invalid:1")],
         outage(c="ABC"),

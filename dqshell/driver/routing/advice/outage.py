@@ -100,6 +100,8 @@ class Outage:
             return self._how_to_connect()
         absent = self.absent(address for address in self.voters or sorted(self.errors) if address not in lost)
         if not self.voters:
+            if self.members and all(self.lists.get(member.address) for member in self.members):
+                return self._after_the_last_demotion()
             return self._beside_empty_nodes(absent, faulty)
         if self.is_majority(len(self.present)):
             return self._why_nobody_is_elected(absent, faulty) if self.seconds >= ELECTION_SECONDS else ""
@@ -139,6 +141,13 @@ class Outage:
         if absent.silent or absent.unusable or not self.voters:
             return absent.about_those_not_down()
         return "Check that the nodes are running, and that this machine can reach them."
+
+    def _after_the_last_demotion(self) -> str:
+        """An overloaded LXD 6 can demote all members, and at last the leader. Any of them may have the newest data."""
+        from .last_resort import how_to_recover  # seldom needed, and it loads all applications
+
+        cure = how_to_recover([member.address for member in self.members])
+        return f"form a new cluster, because no member is a voter any more: {cure}"
 
     def _beside_empty_nodes(self, absent: Absent, faulty: Collection[str]) -> str:
         empty = sorted(self.lists)
