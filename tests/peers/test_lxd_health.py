@@ -155,7 +155,8 @@ def test_health_agrees_with_lxd_about_the_states_of_members(members):
 
 def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
     first = members.running[1]
-    lxc(first, "config", "set", "cluster.offline_threshold", "11")  # the least that it takes
+    # While LXD 6 lacks stand-bys, it adjusts the roles after each heartbeat, and would take the vote of m2 at once.
+    lxc(first, "config", "set", "cluster.max_standby", "0")
     # m2 starts as a member does that has heard of losing its vote, and has got it back by a bare ASSIGN since.
     members.kill(2)
     with closing(sqlite3.connect(members.running[2].home / "database/local.db")) as local:
@@ -164,6 +165,7 @@ def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
         members.start(2)
         stored = "SELECT role FROM raft_nodes WHERE id = 2"
         wait_until(lambda: local.execute(stored).fetchall() == [(VOTER,)], "no heartbeat has corrected the file")
+    lxc(first, "config", "set", "cluster.offline_threshold", "11")  # the least that it takes
     with members.bare_client() as client:
         client.transfer(2)
     wait_until(lambda: len(members.with_status("Offline")) == 3, "LXD does not count them as offline")
