@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import socket
@@ -25,6 +24,9 @@ _REAL_HOME = os.path.expanduser("~")  # before the tests replace it; Go has its 
 _BUILD_SECONDS = 200  # without that cache, on a busy machine
 GO_DQLITE = Path("/usr/share/gocode/src/github.com/canonical/go-dqlite")
 HOSTS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
+# The first nodes of all clusters of go-dqlite have the same id, and name an abstract socket after it. This variable
+# becomes a part of that name, so that tests in several processes do not collide.
+OWN_SOCKETS = {"SNAP_INSTANCE_NAME": f"tests{os.getpid()}"}
 
 
 class Member(NamedTuple):
@@ -86,7 +88,7 @@ def demand_lxd() -> None:
         pytest.skip("lxd looks up a public host, so it only runs where there is no network (./dev peers)")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def lxd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Member]]:
     """Three members on one machine, each on a loopback address of its own."""
     demand_lxd()
@@ -165,15 +167,6 @@ def go_node(tmp_path_factory: pytest.TempPathFactory) -> GoNode:
     return GoNode(build_go_node(home), make(home, "cluster", "DNS:cluster"))
 
 
-@pytest.fixture(autouse=True, scope="module")
-def _one_program_of_go_dqlite_at_a_time(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Its first node always binds the same abstract socket, so tests in other processes must wait."""
-    with Path(__file__).open("rb") as lock:
-        if any(item.module is request.module and "go_node" in item.fixturenames for item in request.session.items):
-            fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
-
-
 class GoNode(NamedTuple):
     """The program, the pair that all nodes have, and the words that run it on another libdqlite."""
 
@@ -185,7 +178,8 @@ class GoNode(NamedTuple):
         """Start a node with its data in `home`, which may be new, and wait until it is ready."""
         home.mkdir(exist_ok=True)
         log = home.with_suffix(".log")
-        process = start_process([*self.launcher, self.program, str(home), address, *self.pair, *join], log)
+        words = [*self.launcher, self.program, str(home), address, *self.pair, *join]
+        process = start_process(words, log, **OWN_SOCKETS)
         deadline = time.monotonic() + 60
         while "ready" not in log.read_text():
             if process.poll() is not None or time.monotonic() > deadline:
@@ -200,7 +194,7 @@ class GoNode(NamedTuple):
 def go_cluster(go_node: GoNode, tmp_path_factory: pytest.TempPathFactory) -> Iterator[GoCluster]:
     """Three nodes whose TLS is that of Go, with the settings of go-dqlite.
 
-    A machine can only have one such cluster at a time: each has a first node with the same id, and so the same socket.
+    A process can only have one such cluster at a time; see OWN_SOCKETS.
     """
     home = tmp_path_factory.mktemp("cluster")
     with ExitStack() as stack:

@@ -16,7 +16,7 @@ import yaml
 from tests.certificates import make
 from tests.cli.program import Finished, within
 from tests.driver.nodes import wait_until
-from tests.peers.conftest import start_process
+from tests.peers.conftest import OWN_SOCKETS, start_process
 from tests.peers.kubernetes import Api, Kubectl
 
 PATIENCE_SECONDS = 120
@@ -53,7 +53,7 @@ class Datastore:
     def start(self, number: int) -> None:
         log = self.top / f"{number}.log"
         words = ["k8s-dqlite", f"--storage-dir={self.directory(number)}", f"--listen=unix://{self.socket(number)}"]
-        process = self._running[number] = start_process(words, log)
+        process = self._running[number] = start_process(words, log, **OWN_SOCKETS)
 
         def listens() -> bool:
             assert process.poll() is None, log.read_text()[-3000:]

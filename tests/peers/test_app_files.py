@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
 import time
 from pathlib import Path
 
@@ -11,7 +10,7 @@ import pytest
 
 from tests.cli.program import within
 from tests.limits import LIMIT
-from tests.peers.conftest import GoNode
+from tests.peers.conftest import OWN_SOCKETS, GoNode, start_process
 
 pytestmark = pytest.mark.peers
 
@@ -21,8 +20,7 @@ NEVER = 3.0  # seconds after which a program that is not ready is taken not to s
 def serves(node: GoNode, home: Path, address: str, limit: float) -> bool:
     """Whether the program gets ready, and then has the row."""
     log = home.with_suffix(".log")
-    with log.open("wb") as output:
-        process = subprocess.Popen([node.program, str(home), address, *node.pair], stdout=output, stderr=output)
+    process = start_process([node.program, str(home), address, *node.pair], log, **OWN_SOCKETS)
     try:
         deadline = time.monotonic() + limit
         while "ready\n" not in log.read_text():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import shutil
 import threading
 from collections.abc import Iterator
@@ -18,7 +17,6 @@ from tests.cluster.reboots import Machines
 from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
-from tests.peers import conftest
 from tests.peers.kube_cluster import GATES
 from tests.peers.kube_datastore import PATIENCE_SECONDS, SECRETS, Datastore, Watcher
 from tests.peers.kubernetes import Api, apiserver
@@ -103,8 +101,6 @@ class ControlPlane:
 @pytest.fixture(scope="module")
 def plane() -> Iterator[ControlPlane]:
     with ExitStack() as stack:
-        # As for the other programs of go-dqlite: the first nodes of all clusters bind the same abstract socket.
-        fcntl.flock(stack.enter_context(Path(conftest.__file__).open("rb")), fcntl.LOCK_EX)
         top = Path(stack.enter_context(TemporaryDirectory(prefix="dqshell-k8s-", dir="/tmp")))
         store = Datastore(top, stack.enter_context(reserved_ports()))
         stack.callback(store.kill, 0, 1, 2)
