@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS, split
-from dqshell.output.wrapping import on_one_line
+from dqshell.wording import on_one_line
 from tests.hosts.on_call import to_start
 from tests.screens import desk as desks
 from tests.screens.commands import command_in, unsafe_in

@@ -82,7 +82,9 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
             call.console.notice(f"{name}: {finding.advice}")
     if call.names_cluster and "cluster" not in findings:
         health = shell_command("dqshell", "health")
-        call.console.notice(f"the cluster was not checked, because neither -C nor -s names it. To check it:\n  {health}")
+        call.console.notice(
+            f"the cluster was not checked, because neither -C nor -s names it. To check it:\n  {health}"
+        )
     if any(finding.state == BAD for finding in findings.values()):
         return ExitCode.NOT_HEALTHY
     return ExitCode.OK
