@@ -46,7 +46,7 @@ def commands_in(screen: str) -> list[str]:
 
 def command_in(message: str, containing: str = "") -> str:
     """The one suggested command that contains these words."""
-    found = {command for command in commands_in(message) if containing in command}
+    found = {command.strip() for command in commands_in(message) if containing in command}
     assert len(found) == 1, f"there must be one command with {containing!r}, but there are {sorted(found)}:\n{message}"
     return found.pop()
 

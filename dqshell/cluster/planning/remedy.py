@@ -62,7 +62,6 @@ _CURES = (
     _Cure("remove {} (another node runs there)", lambda one: one.replaced, lambda _: None),
 )
 _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(0, "", VOTER)])
-ADD_A_VOTER = f"{_ANOTHER_VOTER.text.capitalize()} first."  # the whole remedy, if nothing else is needed
 
 
 def remedy(plan: Plan) -> str:
@@ -74,6 +73,22 @@ def remedy(plan: Plan) -> str:
             return step.newcomer.how_to_get_back
         if isinstance(step, AddStep) and not step.online:
             return f"Start {step.address} first."
+    chosen = _fewest_actions(plan)
+    if not chosen:
+        return ""
+    text = " and ".join(action.text for action in chosen)
+    text = re.sub(r"start (\S+) and undrain \1$", r"start \1 and undrain it", text)
+    if any(one.drained_by_others for one in _voters_that_matter(plan)):
+        return f"Wait, and {text} first."
+    return f"{text[0].upper()}{text[1:]} first."
+
+
+def lacks_only_a_voter(plan: Plan) -> bool:
+    """Whether one more voter is the whole remedy."""
+    return list(_fewest_actions(plan)) == [_ANOTHER_VOTER]
+
+
+def _fewest_actions(plan: Plan) -> Sequence[_Action]:
     voters = _voters_that_matter(plan)
     actions = []
     for cure in _CURES:
@@ -85,14 +100,7 @@ def remedy(plan: Plan) -> str:
             actions.append(_Action(cure.text.format(names), cure.effect))
     # A new voter takes a new machine, so all else is tried before.
     tries = [*_subsets(actions), *_subsets([*actions, _ANOTHER_VOTER])]
-    chosen = next((subset for subset in tries if _makes_safe(subset, plan)), ())
-    if not chosen:
-        return ""
-    text = " and ".join(action.text for action in chosen)
-    text = re.sub(r"start (\S+) and undrain \1$", r"start \1 and undrain it", text)
-    if any(one.drained_by_others for one in voters):
-        return f"Wait, and {text} first."
-    return f"{text[0].upper()}{text[1:]} first."
+    return next((subset for subset in tries if _makes_safe(subset, plan)), ())
 
 
 def voters_in_the_way(plan: Plan) -> list[Member]:
