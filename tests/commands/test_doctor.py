@@ -96,5 +96,5 @@ def test_a_sandbox_that_cannot_start_is_a_warning(tmp_path: Path, launcher_words
 def test_the_cluster_of_the_environment_is_not_left_out_in_silence(tmp_path: Path) -> None:
     _, stderr, code = findings(XDG_STATE_HOME=str(tmp_path), DQSHELL_SERVERS=NOBODY)
     assert (stderr, code) == (Facts("cluster", "not checked"), 0)
-    done = dqshell(*stderr.rpartition(": dqshell")[2].split(), DQSHELL_SERVERS=NOBODY)
+    done = dqshell(*stderr.rpartition("\n  dqshell")[2].split(), DQSHELL_SERVERS=NOBODY)
     assert done.stdout + done.stderr == Facts(NOBODY, "connection refused")

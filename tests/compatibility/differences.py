@@ -76,8 +76,11 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
-        "Only wording: in the notice of `sandbox up --tls`, the command has a line of its own.",
-        {"52c5e1b": "test_a_sandbox_with_tls_is_reached_by_its_name"},
+        "Only wording: in the notices of `sandbox up --tls` and `doctor`, the command has a line of its own.",
+        {
+            "52c5e1b": """test_a_sandbox_with_tls_is_reached_by_its_name
+                test_the_cluster_of_the_environment_is_not_left_out_in_silence""",
+        },
     ),
     Difference(
         "Only wording: the advice of `health` names no node to recover if this machine's voter only needs a start.",
