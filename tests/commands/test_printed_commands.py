@@ -58,7 +58,6 @@ NO_COMMANDS = {
     "monitoring/metrics.py": ["Whether dqshell health"],
     "monitoring/report.py": ["# dqshell report"],
     "output/steps.py": ["{indent}"],
-    "recovery/app_files.py": ["{recover}."],  # a whole sentence
 }
 
 

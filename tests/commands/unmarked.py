@@ -65,12 +65,21 @@ def _with_variables(function: ast.FunctionDef, names: set[str]) -> set[str]:
     return names
 
 
+def _returns(node: ast.AST) -> Iterator[ast.Return]:
+    """Those of a function itself, without those of the functions inside it."""
+    for child in ast.iter_child_nodes(node):
+        if isinstance(child, ast.Return):
+            yield child
+        elif not isinstance(child, ast.FunctionDef):
+            yield from _returns(child)
+
+
 def _makers(tree: ast.Module, names: set[str]) -> Iterator[str]:
     """The functions that return a command. The name of a method begins with a dot."""
     for function in ast.walk(tree):
         if isinstance(function, ast.FunctionDef):
             known = _with_variables(function, names)
-            if any(isinstance(node, ast.Return) and _is_command(node.value, known) for node in ast.walk(function)):
+            if any(_is_command(node.value, known) for node in _returns(function)):
                 yield function.name if function in tree.body else f".{function.name}"
 
 
