@@ -36,6 +36,9 @@ SOUND, ADVISED, LIMITED, FAILED = "sound", "sound after advice", "sound after a 
 _ELECTION = (3, 4, 5)  # the exit codes after an election, which a busy machine may cause at any time
 _ESCAPES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")
 _RESTART = re.compile(r"(?<!no )(?<!with a single voter, )\brestart\b|must be restarted", re.IGNORECASE)
+# The conditions of this advice never hold here: nobody else writes, and each statement at the prompt has an end. So a
+# user would not restart the node, and it must be sound without that.
+_ONLY_IN_CASE = re.compile(r"If (a write transaction stays on \w+ node|it never ends), restart [\w ]+")
 _MESSAGE_BEGINS = re.compile(rf"^(?=error:|warning:|notice:)|{shop.DATABASE}@\S+>", re.MULTILINE)  # or a prompt
 
 
@@ -79,7 +82,9 @@ class Report:
     said: str = ""
 
     def __str__(self) -> str:
-        said = "".join(f"\n    | {line[:300]}" for line in self.said.splitlines()[-12:] if line.strip())
+        lines = self.said.splitlines()
+        shown = [*filter(_RESTART.search, lines[:-12]), *lines[-12:]]
+        said = "".join(f"\n    | {line[:300]}" for line in shown if line.strip())
         return f"{self.plan}: {self.verdict} {self.problem} (exit code {self.code}){said}"
 
 
@@ -137,7 +142,7 @@ def _run(cluster: Sandbox, home: Path, report: Report) -> None:
             report.code, report.said = process.code, _ESCAPES.sub("", process.said.decode(errors="replace"))
 
     # A rolling restart names the restarts that the user has asked for. Its nodes must be sound without them.
-    advised = [] if plan.use == "rolling-restart" else advised_nodes(cluster.nodes, report.said)
+    advised = [] if plan.use == "rolling-restart" else advised_nodes(cluster.nodes, _ONLY_IN_CASE.sub("", report.said))
     limited = [leader] if _is_listed_limit(report) else []
     if limited or advised:
         report.verdict = ADVISED if advised else LIMITED
