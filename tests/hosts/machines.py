@@ -211,6 +211,22 @@ class Host:
         self._rack.run(f"ip link set {self.name} master switch up")
         self.is_plugged_in = True
 
+    def limit_sending(self, size: int) -> None:
+        """It may send so many more bytes. Then all its packets are lost, until the next boot."""
+        self._nft(f"""
+            add table ip cable
+            add chain ip cable sending {{ type filter hook output priority 0; }}
+            add rule ip cable sending oifname eth0 quota over {size} bytes counter drop""")
+
+    @property
+    def has_reached_its_limit(self) -> bool:
+        return "counter packets 0 " not in self._nft("list table ip cable")
+
+    def _nft(self, commands: str) -> str:
+        done = _run(["nsenter", f"--target={self._init}", "--net", "nft", "--file", "-"], f"{commands}\n", 120)
+        assert done.code == 0, f"{commands}\n{done.text}"
+        return done.out
+
     # Power
 
     @property

@@ -57,15 +57,9 @@ def test_the_machine_of_a_large_restore_dies_in_a_transaction(shop: Shop) -> Non
     leader, own, _ = leader_first(shop)
     large = "CREATE TABLE large AS SELECT randomblob(100000) FROM generate_series(1, 400)"
     own.as_root(f"dqshell -C prod backup demo /srv/b.db; rm /srv/b.db.json; sqlite3 /srv/b.db '{large}'")
-    restore = "systemd-run -q -u restore dqshell -C prod restore --force --yes /srv/b.db demo"
-    pid = int(own.as_root(f"{restore}; systemctl kill -s STOP restore; systemctl show -P MainPID restore").out)
-
-    def is_stopped_in_a_transaction() -> bool:
-        own.as_root(f"kill -CONT {pid}; sleep 0.05; kill -STOP {pid}")  # systemctl would let it run for much longer
-        sent = int(own.as_root("awk '/eth0/ { print $10 }' /proc/net/dev").out)
-        return sent > 6_000_000 and not any(shop.write(leader) for _ in range(3))
-
-    wait_for(is_stopped_in_a_transaction, "the restore")
+    own.limit_sending(6 << 20)  # which ends in the middle of a batch, however busy the machine is
+    own.as_root("systemd-run -q -u restore dqshell -C prod restore --force --yes /srv/b.db demo")
+    wait_for(lambda: own.has_reached_its_limit, "the restore")
     failures.lose_host(shop, own)
 
     said = operator.health_everywhere("unfinished restore")
