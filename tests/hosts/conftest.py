@@ -22,6 +22,8 @@ def rack(request: pytest.FixtureRequest) -> Iterator[Rack]:
             for host in rack.hosts:
                 log = "journalctl --no-pager --lines 25 -u 'dqshell*' -u shop -u incus -u lxd"
                 print(host.as_root(log, code=None).text)
+                # These show where a boot or a shutdown hangs.
+                print(host.as_root("journalctl --no-pager --lines 10 _PID=1; systemctl list-jobs", code=None).text)
 
 
 @pytest.fixture
