@@ -3,6 +3,7 @@
 import pytest
 
 from tests.cluster.reboots import Machines
+from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.peers.test_lxd_health import members
 from tests.peers.test_recovery import lxc
@@ -25,6 +26,22 @@ def test_each_member_is_evacuated_for_its_restart_and_restored_by_ready(members,
     assert (done.code, sorted(machines.asked)) == (0, sorted(numbers)), done
     assert "is evacuated" not in done.stderr
     assert members.with_status("Evacuated") == []
+
+
+def test_a_second_drain_waits_for_the_member_that_is_still_down(members):
+    assert members.dqshell("drain", "--yes", "m2").code == 0
+    members.running[2].process.terminate()  # LXD 6 gives up its vote then
+    members.running[2].process.wait(60)
+    refused = members.dqshell("drain", "--yes", "m3")
+    assert refused.code == 7, refused
+    assert "Start m2" in refused.stderr or f"Start {members.running[2].address}" in refused.stderr, refused
+
+    members.start(2)
+    assert members.dqshell("undrain", "--yes", "--wait", "60", "m2").code == 0
+    wait_until(members.can_lose_a_member, "m2 is no voter again")
+    assert members.dqshell("drain", "--yes", "m3").code == 0
+    members.kill(3)
+    lxc(members.running[1], "profile", "create", "later")
 
 
 def test_a_restart_in_a_half_done_upgrade_takes_only_one_member_down(members, tmp_path):

@@ -83,9 +83,12 @@ def remedy(plan: Plan) -> str:
     return f"{text[0].upper()}{text[1:]} first."
 
 
-def lacks_only_a_voter(plan: Plan) -> bool:
-    """Whether one more voter is the whole remedy."""
-    return list(_fewest_actions(plan)) == [_ANOTHER_VOTER]
+def lacks_voters(plan: Plan) -> bool:
+    """Whether there are fewer than three voters, and no care for those would make a refused plan safe."""
+    if sum(one.role == VOTER for one in plan.before) >= 3 or any(isinstance(step, AddStep) for step in plan.steps):
+        return False
+    chosen = _fewest_actions(plan)
+    return not chosen or _ANOTHER_VOTER in chosen
 
 
 def _fewest_actions(plan: Plan) -> Sequence[_Action]:

@@ -70,7 +70,9 @@ def how_a_vote_returns(view: View) -> str:
         if application is None:
             return f"Start {name}, which does not answer. Then make it a voter, unless its program does that"
         if not node.is_evacuated:
-            return f"Start {name}, which does not answer, so that {application.title} can make it a voter"
+            # Of two members, applications let only one vote.
+            aim = f", so that {application.title} can make it a voter" if len(view.nodes) > 2 else ""
+            return f"Start {name}, which does not answer{aim}"
         step = f"{application.title} gives {name} no vote until its evacuation has ended"
         if node.application_state and node.application_state.phase is Phase.EVACUATED:
             start = "" if node.is_online else "First start it. "

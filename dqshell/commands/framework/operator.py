@@ -21,7 +21,7 @@ from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import known_databases
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
-from ...cluster.planning.remedy import lacks_only_a_voter, remedy, voters_in_the_way
+from ...cluster.planning.remedy import lacks_voters, remedy, voters_in_the_way
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
 from ...cluster.status.absences import how_a_vote_returns, if_gone_for_good
@@ -152,9 +152,9 @@ class Operator(Administrator):
 
     def _ways_on(self, plan: Plan) -> str:
         """The advice for a dangerous plan. The safe ways come first."""
-        is_short = len(self.view.voters) < 3 and lacks_only_a_voter(plan)
-        if is_short and any(node.is_evacuated and node.role not in (None, VOTER) for node in self.view.nodes):
-            return f"{how_a_vote_returns(self.view)}\n--force does it anyway."  # LXD 6 has demoted that member
+        if lacks_voters(plan) and (way_back := how_a_vote_returns(self.view)):  # LXD 6 demotes a member that is away
+            end = "\n" if "\n" in way_back else ". "  # a command has a line of its own
+            return f"{way_back}{end}--force does it anyway."
         advice = remedy(plan)
         if advice and any(member.cut_off for member in plan.before):
             advice += f" {UNLESS_RESTARTED}"
