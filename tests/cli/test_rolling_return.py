@@ -437,18 +437,9 @@ def test_a_vote_that_an_evacuation_has_cost_is_to_be_restored(lxd):
 
 
 @pytest.mark.slow
-def test_a_stopped_spare_is_named_where_a_voter_is_lacking(fresh_cluster, tmp_path):
-    cluster = fresh_cluster(1, spares=1)
-    site, (voter, spare) = Site(cluster, tmp_path), cluster.addresses
-    cluster.stop(2)
-    refused = site.run("remove", "--yes", voter)
-    assert (refused.code, refused.stderr) == (7, Facts(f"Start {spare}", "make it a voter")), refused
-
-    cluster.start(2)
-    assert site.run("assign", "--yes", spare, "voter").code == 0
-    assert site.run("remove", "--yes", voter).code == 0
-    cluster.kill(1)
-    with Connection.connect(spare) as leader:
-        assert [(member.address, member.role) for member in leader.cluster()] == [(spare, VOTER)]
-        leader.open("demo")
-        leader.exec("CREATE TABLE later(a)")
+def test_a_member_that_has_come_back_without_its_vote_is_waited_for(lxd):
+    node, leader_address = lxd.follower, lxd.run("leader").stdout.strip()
+    with Connection.connect(leader_address) as leader:
+        leader.assign(next(member.id for member in leader.cluster() if member.address == node), STANDBY)
+    done = lxd.run(*LXD, "drain", leader_address, "--dry-run")
+    assert (done.code, done.stderr) == (7, Facts("LXD chooses the voters", "check again")), done

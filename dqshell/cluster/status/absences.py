@@ -81,6 +81,15 @@ def how_a_vote_returns(view: View) -> str:
     return ""
 
 
+def how_to_wait_for_a_vote(view: View) -> str:
+    """The step for too few voters if an application has a member that it could promote; otherwise ""."""
+    candidates = [one.address for one in view.members() if one.role != VOTER and one.online and not one.drained]
+    if not candidates or view.application is None or len(view.nodes) < 3:
+        return ""
+    name = view.names().get(candidates[0], candidates[0])
+    return f"{view.application.title} chooses the voters. If {name} has just come back, check again in a minute"
+
+
 def how_to_end_evacuation(application: Application, name: str) -> str:
     return f"When its maintenance is over, {application.how_to_run(application.restore_command(name))}"
 

@@ -15,7 +15,14 @@ from ...driver.routing.advice.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
 from ...system.shell_command import shell_command
 from ...wording import counted, on_one_line
-from .absences import about_absence, about_lone_first_node, about_lone_voter, how_a_vote_returns, how_to_stop
+from .absences import (
+    about_absence,
+    about_lone_first_node,
+    about_lone_voter,
+    how_a_vote_returns,
+    how_to_stop,
+    how_to_wait_for_a_vote,
+)
 from .agreement import about, about_several_clusters, contradictions, outdated
 from .health_findings import HealthFindings
 from .node import Node, View
@@ -314,16 +321,9 @@ def _why_nobody_leads(view: View, seconds: float) -> str:
 def _how_to_get_a_third(view: View) -> str:
     candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is not None:  # an application assigns the roles itself
-        return how_a_vote_returns(view) or _how_to_wait_for_a_third(candidates, view) or "add a third, or remove one"
+        return how_a_vote_returns(view) or how_to_wait_for_a_vote(view) or "add a third, or remove one"
     best = min(candidates, key=lambda one: (one.role != STANDBY, one.weight or 0))  # a stand-by has the data already
     return f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', best.address, 'voter')}"
-
-
-def _how_to_wait_for_a_third(candidates: Sequence[Member], view: View) -> str:
-    if not candidates or view.application is None:
-        return ""
-    name = view.names().get(candidates[0].address, candidates[0].address)
-    return f"{view.application.title} chooses the voters. If {name} has just come back, check again in a minute"
 
 
 def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding | None:

@@ -24,7 +24,7 @@ from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import lacks_voters, remedy, voters_in_the_way
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.readiness.write_probe import check_writes_without
-from ...cluster.status.absences import how_a_vote_returns, if_gone_for_good
+from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, Standing
 from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
@@ -152,9 +152,11 @@ class Operator(Administrator):
 
     def _ways_on(self, plan: Plan) -> str:
         """The advice for a dangerous plan. The safe ways come first."""
-        if lacks_voters(plan) and (way_back := how_a_vote_returns(self.view)):  # LXD 6 demotes a member that is away
-            end = "\n" if "\n" in way_back else ". "  # a command has a line of its own
-            return f"{way_back}{end}--force does it anyway."
+        if self.view.application is not None and lacks_voters(plan):  # LXD 6 demotes a member that is away
+            way_back = how_a_vote_returns(self.view) or how_to_wait_for_a_vote(self.view)
+            if way_back:
+                end = "\n" if "\n" in way_back else ". "  # a command has a line of its own
+                return f"{way_back}{end}--force does it anyway."
         advice = remedy(plan)
         if advice and any(member.cut_off for member in plan.before):
             advice += f" {UNLESS_RESTARTED}"
