@@ -84,7 +84,7 @@ def remedy(plan: Plan) -> str:
 
 
 def lacks_voters(plan: Plan) -> bool:
-    """Whether there are fewer than three voters, and no care for those would make a refused plan safe."""
+    """Whether there are fewer than three voters, and starting or undraining them would not make the plan safe."""
     if sum(one.role == VOTER for one in plan.before) >= 3 or any(isinstance(step, AddStep) for step in plan.steps):
         return False
     chosen = _fewest_actions(plan)

@@ -70,7 +70,7 @@ def how_a_vote_returns(view: View) -> str:
         if application is None:
             return f"Start {name}, which does not answer. Then make it a voter, unless its program does that"
         if not node.is_evacuated:
-            # Of two members, applications let only one vote.
+            # An application with only two members keeps a single voter, so it would not promote this one.
             aim = f", so that {application.title} can make it a voter" if len(view.nodes) > 2 else ""
             return f"Start {name}, which does not answer{aim}"
         step = f"{application.title} gives {name} no vote until its evacuation has ended"
