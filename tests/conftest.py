@@ -165,6 +165,18 @@ def free_port() -> Iterator[int]:
         yield port
 
 
+@pytest.fixture(autouse=True)
+def _no_records_about_reused_ports(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[None]:
+    """Earlier tests had the same ports, and dqshell remembers their nodes by address, such as one that was drained."""
+    with pytest.MonkeyPatch.context() as patch:
+        if "free_port" in request.fixturenames:
+            patch.setenv("HOME", str(tmp_path_factory.mktemp("home")))
+            patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
 @pytest.fixture
 def no_route_out() -> Iterator[None]:
     """Run the test in a network namespace with nothing but loopback. The shared clusters are out of its reach."""
