@@ -29,11 +29,12 @@ class Damaged(Exception):
 class CutOff(Damaged):
     """The file ends too early."""
 
-    def __init__(self, what: str, at: int) -> None:
+    def __init__(self, what: str, at: int, missing_bytes: int = 0) -> None:
         super().__init__(what, at, "cut-off")
+        self.missing_bytes = missing_bytes  # of the data of a batch
 
     def shifted(self, offset: int) -> CutOff:
-        return CutOff(self.what, offset + self.at)
+        return CutOff(self.what, offset + self.at, self.missing_bytes)
 
 
 @dataclass(frozen=True)
@@ -73,6 +74,7 @@ class Finding:
     first: int = 0
     last: int = 0
     proper_name: str = ""  # the name that the file should have, if it has another one and that is known
+    missing_bytes: int = 0  # of the data of a batch that is cut off
 
 
 @dataclass(frozen=True)
@@ -137,6 +139,8 @@ def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) 
     """The finding for an error in a file. One that says nothing about the file is raised again."""
     if is_about_this_process(error):
         raise error
+    if isinstance(error, CutOff):
+        return Finding(file, error.kind, error.what, error.at, first, last, missing_bytes=error.missing_bytes)
     if isinstance(error, Damaged):
         return Finding(file, error.kind, error.what, error.at, first, last)
     return Finding(file, "unreadable", error.strerror or str(error), None, first, last)

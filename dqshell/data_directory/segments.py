@@ -109,7 +109,8 @@ def read_batch(source: ByteSource, offset: int) -> Batch:
     data_offset = offset + _PREAMBLE.size + len(headers)
     end = data_offset + sum(size for _, _, size in _HEADER.iter_unpack(headers))
     if end > source.size:
-        raise CutOff(f"the file ends {end - source.size} bytes before the batch that begins here", offset)
+        missing = end - source.size
+        raise CutOff(f"the file ends {missing} bytes before the batch that begins here", offset, missing)
     batch = Batch(offset, headers, end, data_crc)
     if source.checksum(data_offset, end) != data_crc:
         raise DamagedBatch("the checksum of a batch's data is wrong", batch)

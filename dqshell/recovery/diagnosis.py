@@ -31,6 +31,8 @@ UNCHECKED = "unchecked"
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
+_OPEN_SEGMENT_MIB = 8  # a node allocates this much in advance, and a larger batch makes the file grow
+
 _UNLESS_ALONE = (
     "The lost entries may have added voters. If the cluster has other voters, do not start this node, because it "
     "would lead alone. Start the others, remove it from the cluster, and add a new node."
@@ -278,20 +280,28 @@ class Diagnostician:
         if finding.last < self._directory.end:  # later segments have entries, which the node would lose
             return self._give_up(finding)
         if finding.kind == "cut-off":
-            extend = shell_command("truncate", "-s", "+8M", finding.file)
-            missing = f"{entries(finding.first, finding.last).capitalize()} and all that follows are missing."
-            advice = "Copy it again from the stopped node. Or, to continue without these entries:"
-            if self._would_lead_alone:
-                advice = (
-                    "Copy it again from the stopped node. The rest applies only if you cannot. "
-                    f"{_UNLESS_ALONE} If there are no others, you can continue without these entries:"
-                )
-            return Diagnosis(finding, f"{self._verdict} {missing}", advice, [extend], extends=True)
+            return self._diagnose_cut_off(finding)
         # Only damage to the very last entry can come from a write that was cut short.
         if finding.first < finding.last or finding.at == 0:
             return self._give_up(finding)
         means = f"{self._verdict} A power cut does that to the entry that is being written."
         return Diagnosis(finding, means, "After a power cut, just start the node.")
+
+    def _diagnose_cut_off(self, finding: Finding) -> Diagnosis:
+        """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
+        means = f"{self._verdict} {entries(finding.first, finding.last).capitalize()} and all that follows are missing."
+        with self._directory.files.source(finding.file) as source:
+            if source.size >= _OPEN_SEGMENT_MIB << 20:
+                means += " A kill or a power cut does that to a large commit that is being written."
+        condition = "Otherwise,"
+        if self._would_lead_alone:
+            condition = f"The rest applies only if you cannot. {_UNLESS_ALONE} If there are no others,"
+        advice = (
+            f"If this is a copy, copy it again from the stopped node. {condition} "
+            f"run this in {self._shown}, and start the node without these entries:"
+        )
+        zeros = f"+{_OPEN_SEGMENT_MIB + (finding.missing_bytes >> 20)}M"
+        return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
 
 
 def _is_needed_for_majority(member: StoredMember | None, members: Sequence[StoredMember]) -> bool:

@@ -6,11 +6,14 @@ import gzip
 import os
 import re
 import shlex
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from dqshell.data_directory.configuration import StoredMember
+from dqshell.driver import Session
+from dqshell.errors import SandboxError
 from dqshell.recovery import causes
 from dqshell.recovery.data_places import DataPlace
 from tests.cli.program import within
@@ -104,7 +107,33 @@ def test_a_cut_off_segment_may_hide_the_other_voters(tmp_path: Path, members) ->
     home.snapshot(4, members=members)
     os.truncate(home.opened(1, 5, 7), 6000)
     code, said = inspected(home)
-    assert (code, said, "lead alone" in said) == (1, Facts("Copy it again", "truncate"), members == ONE)
+    assert (code, said, "lead alone" in said) == (1, Facts("copy it again", "truncate"), members == ONE)
+
+
+@pytest.mark.slow
+def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fresh_cluster) -> None:
+    cluster = fresh_cluster(1)
+    home = Path(cluster.nodes[0].home)
+    with Session(cluster.addresses, "d") as session:
+        session.run("CREATE TABLE t AS SELECT 'earlier' AS data")
+        session.run("INSERT INTO t VALUES (randomblob(25000000))")
+    cluster.stop(1)
+    # Make the files as they were in the middle of that write.
+    [large] = [file for file in home.glob("0*") if file.stat().st_size > 25_000_000]
+    for later in [file for file in home.glob("0*") if file.name > large.name]:
+        later.unlink()
+    os.truncate(large.rename(home / "open-1"), 9_000_000)
+    with pytest.raises(SandboxError, match="short read"):
+        cluster.start(1)
+
+    done = within("inspect", str(home))
+    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "A kill", f"run this in {home}"))
+    [command] = re.findall("truncate .*", done.stdout)
+    subprocess.run(command, shell=True, cwd=home, check=True)
+    cluster.start(1)
+    with Session(cluster.addresses, "d") as session:
+        session.run("INSERT INTO t VALUES ('later')")
+        assert session.run("SELECT data FROM t").fetchall() == [("earlier",), ("later",)]
 
 
 def test_a_node_is_not_called_removed_if_damage_may_hide_its_addition(home: Home) -> None:
