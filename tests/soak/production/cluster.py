@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import time
 from contextlib import ExitStack, contextmanager, suppress
@@ -10,6 +11,8 @@ from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 from uuid import uuid4
+
+import pytest
 
 from tests.aftermath.check import place_in_memory
 from tests.aftermath.client import BUSY, VOTER, Client, Failure, Row
@@ -33,6 +36,9 @@ FAULTS = {"kill": signal.SIGKILL, "SIGTERM": signal.SIGTERM, "freeze": signal.SI
 PATIENCE_SECONDS = 120.0
 
 _SLOW_BYTES_A_SECOND = 1_500_000
+_TORN_COMMIT = re.compile(
+    r"open segment (?P<file>open-\d+): .* read data: short read: \d+ bytes instead of (?P<size>\d+)"
+)
 
 
 @contextmanager
@@ -111,7 +117,7 @@ class Cluster:
             if process.poll() is not None:
                 if address not in self.down:  # as a frozen leader may when it wakes
                     print(self.last_words(address))
-                self.start(address)
+                self._restart(address)
         # No request tells how far a follower is, so look for a new value in its log.
         mark = uuid4().hex
         self.execute(f"REPLACE INTO marker VALUES (1, '{mark}')")
@@ -122,6 +128,20 @@ class Cluster:
                 for directory in self.directories.values()
             )
         return False
+
+    def _restart(self, address: str) -> None:
+        """No release starts after a kill in the write of a commit of more than 8 MB, until its segment gets zeros."""
+        directory = self.directories[address]
+        try:
+            self.start(address)
+        except pytest.skip.Exception:
+            torn = _TORN_COMMIT.search(directory.with_suffix(".log").read_text())
+            if not torn:
+                raise
+            print(f"{address} was killed while it wrote a large commit: {torn[0]}", flush=True)
+            with (directory / torn["file"]).open("ab") as segment:
+                segment.write(bytes(int(torn["size"])))
+            self.start(address)
 
     def leader(self) -> str:
         """Wait for a node that says that it leads."""
