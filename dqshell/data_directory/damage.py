@@ -85,6 +85,7 @@ class Loss:
     last: int  # the index of the last one
     transactions: Mapping[str, int]  # how many of them change a database, by its name
     unknown: int  # how many are so damaged that they may be anything
+    may_go_on: bool = False  # an open segment cannot be read to its end, so nothing tells which entry was the last
 
     def described(self, database: str | None = None) -> str:
         """Describe the loss, with the number of transactions in all databases or in one."""
@@ -92,7 +93,8 @@ class Loss:
         count = "no transactions"
         if most:
             count = _in_words(most, is_certain=not self.unknown)
-        return f"{entries(self.first, self.last)} ({count})"
+        known = f"{entries(self.first, self.last)} ({count})"
+        return f"{known} and any later entries" if self.may_go_on else known
 
 
 @dataclass(frozen=True)

@@ -64,6 +64,7 @@ class LogReader:
         self.repeats = Repeats(files)
         self.lost: Counter[str] = Counter()  # transactions after the end of the readable log, by database
         self.recognised = 0  # entries there of which we know what they are
+        self.may_go_on = False  # whether an open segment has an unknown number of further entries
 
     def loss(self, last: int, end: int) -> Loss | None:
         """The entries after `last`, the last readable one; None if there are none.
@@ -73,7 +74,7 @@ class LogReader:
         end = max(end, self.next - 1)
         if end <= last:
             return None
-        return Loss(last + 1, end, self.lost, unknown=end - last - self.recognised)
+        return Loss(last + 1, end, self.lost, unknown=end - last - self.recognised, may_go_on=self.may_go_on)
 
     def read(self) -> None:
         """Read all segments of the chain in their order, and report their damage."""
@@ -207,6 +208,7 @@ class LogReader:
             self.ended = True  # so that the remaining entries are counted, and not taken
             if isinstance(error, (OSError, CutOff)):
                 self.next += 1
+                self.may_go_on = True
             else:
                 self.count_rest(file, error)
             self.ended = has_ended

@@ -110,7 +110,7 @@ def read_batch(source: ByteSource, offset: int) -> Batch:
     end = data_offset + sum(size for _, _, size in _HEADER.iter_unpack(headers))
     if end > source.size:
         missing = end - source.size
-        raise CutOff(f"the file ends {missing} bytes before the batch that begins here", offset, missing)
+        raise CutOff(f"the file ends {missing} bytes before the end of the batch that begins here", offset, missing)
     batch = Batch(offset, headers, end, data_crc)
     if source.checksum(data_offset, end) != data_crc:
         raise DamagedBatch("the checksum of a batch's data is wrong", batch)

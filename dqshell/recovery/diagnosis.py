@@ -285,7 +285,7 @@ class Diagnostician:
         if finding.first < finding.last or finding.at == 0:
             return self._give_up(finding)
         means = f"{self._verdict} A power cut does that to the entry that is being written."
-        return Diagnosis(finding, means, "After a power cut, just start the node.")
+        return Diagnosis(finding, means, "After a power cut, or a repair with truncate, just start the node.")
 
     def _diagnose_cut_off(self, finding: Finding) -> Diagnosis:
         """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
@@ -298,7 +298,7 @@ class Diagnostician:
             condition = f"The rest applies only if you cannot. {_UNLESS_ALONE} If there are no others,"
         advice = (
             f"If this is a copy, copy it again from the stopped node. {condition} "
-            f"run this in {self._shown}, and start the node without these entries:"
+            "run this in the file's directory, and start the node without these entries:"
         )
         zeros = f"+{_OPEN_SEGMENT_MIB + (finding.missing_bytes >> 20)}M"
         return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)

@@ -110,6 +110,15 @@ def test_a_cut_off_segment_may_hide_the_other_voters(tmp_path: Path, members) ->
     assert (code, said, "lead alone" in said) == (1, Facts("copy it again", "truncate"), members == ONE)
 
 
+def test_the_loss_in_a_cut_off_segment_is_not_said_to_end_at_the_cut(home: Home) -> None:
+    segment = home.opened(1, 5, 9)
+    flip(segment, 6000)
+    assert inspected(home)[1] == Facts("Lost: entries 6 to 9")
+    assert "any later" not in inspected(home)[1]
+    os.truncate(segment, 6000)
+    assert inspected(home)[1] == Facts("Lost: entry 6", "and any later entries")
+
+
 @pytest.mark.slow
 def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fresh_cluster) -> None:
     cluster = fresh_cluster(1)
@@ -127,9 +136,10 @@ def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fr
         cluster.start(1)
 
     done = within("inspect", str(home))
-    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "A kill", f"run this in {home}"))
+    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "A kill", "file's directory"))
     [command] = re.findall("truncate .*", done.stdout)
     subprocess.run(command, shell=True, cwd=home, check=True)
+    assert " ".join(within("inspect", str(home)).stdout.split()) == Facts("truncate, just start the node")
     cluster.start(1)
     with Session(cluster.addresses, "d") as session:
         session.run("INSERT INTO t VALUES ('later')")
