@@ -20,6 +20,7 @@ from ..data_directory.start import Start, predict_start
 from ..driver import VOTER
 from ..driver.routing.advice.finding import Fact
 from ..system.shell_command import shell_command
+from .disk import OPEN_SEGMENT_BYTES
 from .soundness import ASK_THE_SERVER
 
 WRONG_PAGES = "wrong-pages"
@@ -30,8 +31,6 @@ UNCHECKED = "unchecked"
 
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
-
-_OPEN_SEGMENT_MIB = 8  # a node allocates this much in advance, and a larger batch makes the file grow
 
 _UNLESS_ALONE = (
     "The lost entries may have added voters. If the cluster has other voters, do not start this node, because it "
@@ -291,7 +290,7 @@ class Diagnostician:
         """A node drops a last batch that is damaged, but fails at one that its file is too short for."""
         means = f"{self._verdict} {entries(finding.first, finding.last).capitalize()} and all that follows are missing."
         with self._directory.files.source(finding.file) as source:
-            if source.size >= _OPEN_SEGMENT_MIB << 20:
+            if source.size >= OPEN_SEGMENT_BYTES:  # only a batch that outgrows the allocated space is cut off here
                 means += " A kill or a power cut does that to a large commit that is being written."
         condition = "Otherwise,"
         if self._would_lead_alone:
@@ -300,7 +299,7 @@ class Diagnostician:
             f"If this is a copy, copy it again from the stopped node. {condition} "
             "run this in the file's directory, and start the node without these entries:"
         )
-        zeros = f"+{_OPEN_SEGMENT_MIB + (finding.missing_bytes >> 20)}M"
+        zeros = f"+{(finding.missing_bytes + OPEN_SEGMENT_BYTES) >> 20}M"
         return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
 
 

@@ -12,13 +12,13 @@ from ..system.shell_command import shell_command
 from ..wording import counted, listed, readable_size
 from .data_owner import CLUSTER, INFO
 
-_SEGMENT_BYTES = 8 << 20  # bytes that a node allocates for an open segment
+OPEN_SEGMENT_BYTES = 8 << 20  # bytes that a node allocates for an open segment
 _NEW_FILES = 4  # two segments, and the two files of a snapshot
 
 
 def space_needed(snapshot_sizes: Iterable[int]) -> int:
     """Nodes allocate segments in advance, and write a whole snapshot before they delete an old one."""
-    return 2 * _SEGMENT_BYTES + max(snapshot_sizes, default=0)
+    return 2 * OPEN_SEGMENT_BYTES + max(snapshot_sizes, default=0)
 
 
 def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
