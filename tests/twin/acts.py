@@ -156,7 +156,9 @@ def vacuum(site: Site, dqshell: Dqshell | None) -> None:
 def delete_database(site: Site, dqshell: Dqshell | None) -> None:
     """As `vacuum`. The application's own database is deleted, because a second one would harm some releases anyway."""
     if dqshell:
-        dqshell.run(f"--yes {DATABASE} 'PRAGMA delete_database'", (0, _REFUSED))
+        said = dqshell.run(f"--yes {DATABASE} 'PRAGMA delete_database'", (0, _FAILED, _REFUSED))
+        if said.code == _FAILED and "came with dqlite 1.18.3" not in said.text:
+            dqshell.faults.append("the deletion failed, and not because the leader is too old for it")
     site.application.install()
 
 
