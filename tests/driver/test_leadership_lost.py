@@ -6,6 +6,7 @@ down. Either the followers go on, and find the entry in their sockets; or they a
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -14,10 +15,12 @@ from dqshell.driver import Limits, Session
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import ExitCode, LeadershipLost, Outcome
 from tests.conftest import UNHURRIED_MS, running_sandbox
+from tests.twin.application import in_background
 
-from .nodes import Notices, leader_of, mend, rows_by_number
+from .nodes import Notices, leader_of, mend, rows_by_number, transfer
 
 if TYPE_CHECKING:
+    import threading
     from collections.abc import Callable, Iterator
 
     from dqshell.sandbox.local import Sandbox
@@ -88,3 +91,27 @@ def test_a_lost_leadership_is_an_unknown_outcome(
         session.run("INSERT INTO t VALUES (3)")
         assert "reconnected to" in notices.heard[-1]
     assert rows_by_number(cluster, database) == {3: 1} | ({2: 1} if rows else {})
+
+
+@pytest.mark.slow
+@pytest.mark.timing
+@pytest.mark.servers(since="1.18.3")
+def test_a_begin_outlasts_transfers(three_nodes: Sandbox, database: str) -> None:
+    """About one transfer in ten comes between the BEGIN and the check in the same request."""
+    cluster = three_nodes
+    mend(cluster)
+    leaders = set()
+    with Session(cluster.addresses, database, limits=Limits(wait=20.0)) as session:
+        session.run("CREATE TABLE t (n INTEGER)")
+
+        def begin_again_and_again(ended: threading.Event) -> None:
+            while not ended.is_set():
+                leaders.add(session.run("BEGIN IMMEDIATE").node)
+                session.run("ROLLBACK")
+
+        with in_background(begin_again_and_again):
+            for _ in range(60):
+                leader = leader_of(cluster)
+                transfer(cluster, leader, leader % 3 + 1)
+                time.sleep(0.1)  # the session finds the new leader
+    assert leaders == set(cluster.addresses)

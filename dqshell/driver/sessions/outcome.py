@@ -33,7 +33,7 @@ from ...errors import (
     TimedOut,
     TransactionLost,
 )
-from ...sqltext.statement import Statement
+from ...sqltext.statement import BEGIN, Statement
 from ...system import clock
 from ...system.log import Logger
 from ..node.crashes import may_ask_another
@@ -44,6 +44,10 @@ _log = Logger(__name__)
 
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.005, 0.1  # seconds between two attempts
 _LOCKED_PAUSE_SECONDS = 0.01  # among eager writers, the lock is free only for moments
+
+# From 1.18.3 on, a node answers this if it loses the leadership between two statements of one request, such as a BEGIN
+# and our check behind it (leader.c, RAFT_CANCELED). A node that runs out of memory or disk may say the same.
+_EXEC_FAILED = "leader exec failed"
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:
@@ -88,13 +92,19 @@ def danger_of_retry(error: DatabaseError, statement: Statement, transaction: Tra
     """Why the statement must not be run on the next leader; "" if it may."""
     if commits and isinstance(error, (OutcomeUnknown, TimedOut)):
         return "it may have been applied"
-    if not isinstance(error, (NotApplied, ConnectionLost, LeadershipLost, NoAnswer)):
+    if not _may_be_failover(error, statement):
         return "another leader would not help"
     if transaction.is_open:
         return "the earlier statements of its transaction are lost"
     if not (statement.control or may_ask_another(error)):
         return "it may have crashed the node"
     return ""
+
+
+def _may_be_failover(error: DatabaseError, statement: Statement) -> bool:
+    if isinstance(error, ServerFailed):
+        return statement.control == BEGIN and error.reason == _EXEC_FAILED
+    return isinstance(error, (NotApplied, ConnectionLost, LeadershipLost, NoAnswer))
 
 
 def kind_of(statement: Statement) -> str:

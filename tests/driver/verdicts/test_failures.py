@@ -171,6 +171,18 @@ def test_a_begin_is_run_again_even_after_a_crash(sim):
     assert (session.node, session.transaction.is_open) == (N2, True)
 
 
+def test_only_a_begin_is_run_again_after_the_answer_that_may_also_mean_a_failing_node(sim):
+    sim.kind = NEWEST
+    session = sim.session()
+    failed = Fault(Failure(10, "leader exec failed"))
+    for sql, expected in (SELECT, errors.OperationalError), (INSERT, errors.ServerFailed):
+        sim.fail(sql, failed)
+        assert (type(failure(session, sql)), sim.count(sql)) == (expected, 1)
+    sim.fail("BEGIN", failed.but(deposes=True))
+    session.run("BEGIN IMMEDIATE")
+    assert (session.node, session.transaction.is_open) == (N2, True)
+
+
 # Transactions.
 
 
