@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
@@ -50,8 +51,9 @@ def matches(function: Callable[..., Any], pattern: Any, found: Any, *flags: int)
 @pytest.fixture(scope="module", autouse=True)
 def _own_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Today's program remembers more than old tests expect, and chance decides which files a worker has run before."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("HOME", str(tmp_path_factory.mktemp("home")))
+    with pytest.MonkeyPatch.context() as patch, TemporaryDirectory(ignore_cleanup_errors=True) as home:
+        Path(home).chmod(0o755)  # some tests run the program as another user, who cannot enter pytest's folders
+        patch.setenv("HOME", home)
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         yield
 
