@@ -1,6 +1,6 @@
 """Run the benchmarks that have a goal, and end with 1 if one is missed. Run it by `./dev bench --check [NAME...]`.
 
-It needs a quiet machine, and about 95 minutes. No limit is in seconds. Each is a count, an amount of memory, or a
+It needs a quiet machine, and about two hours. No limit is in seconds. Each is a count, an amount of memory, or a
 ratio to a baseline that the same run measures. The limits hold for the default sizes.
 """
 
