@@ -18,6 +18,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 
 from .. import applications
 from ..applications.facts import Identities, Listed
@@ -32,6 +33,7 @@ from .member_readback import edit_and_check
 from .obstacles import refusal
 from .reloading import Reloading
 from .restore import content_of
+from .restoring_session import ask
 from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
 from .sqlite_file import SqliteFile
 from .unfinished import UNFINISHED
@@ -98,9 +100,9 @@ class MemberCheck:
         session = self._session
         if session.is_missing():
             return None
-        live = read_roster(lambda sql, params: session.run(sql, params).fetchall(), self._application)
+        live = read_roster(partial(ask, session), self._application)
         if live is None and UNFINISHED in content_of(session):  # an earlier restore has saved and dropped the list
-            _, *saved = next(iter(session.run(f"SELECT * FROM {UNFINISHED}").fetchall()), [""])
+            _, *saved = next(iter(ask(session, f"SELECT * FROM {UNFINISHED}")), [""])
             if saved and os.path.isfile(str(saved[0])):
                 with SqliteFile(str(saved[0]), str) as old:
                     live = read_roster(old.query, self._application)

@@ -27,7 +27,7 @@ from ..wording import counted, listed, plural, readable_size
 from .batches import Batches
 from .contents import UTF8, Contents
 from .loading import Loading
-from .restoring_session import RestoringSession
+from .restoring_session import RestoringSession, ask
 from .sqlite_file import SqliteFile
 from .staging import drop_leftovers
 from .trial import try_schema
@@ -141,10 +141,11 @@ class Restore:
         self.loading = Loading(self._session, source, contents, self._encoding)
 
     def _measure(self) -> None:
-        [(encoding, *numbers)] = self._plain.run(
+        [(encoding, *numbers)] = ask(
+            self._plain,
             """SELECT encoding, auto_vacuum, page_count * page_size, (page_count - freelist_count) * page_size
-            FROM pragma_encoding, pragma_auto_vacuum, pragma_page_count, pragma_page_size, pragma_freelist_count"""
-        ).fetchall()
+            FROM pragma_encoding, pragma_auto_vacuum, pragma_page_count, pragma_page_size, pragma_freelist_count""",
+        )
         self._encoding = str(encoding)
         self._auto_vacuum, self._size, self._old_size = (int(str(number)) for number in numbers)
         if self.unfinished:  # its tables are dropped first, and do not count

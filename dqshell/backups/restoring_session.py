@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
 from ..driver import Result, Session, Value
+from ..driver.node.crashes import with_one_more_leader
 from ..driver.quirks.declared_types import SchemaQuery
 from ..driver.sessions.atomic import Atomic
 from ..driver.sessions.exactly_once.token import TABLE
 from ..driver.sessions.retry_rule import Attempts
 from ..driver.sessions.schema_changes import keeping_copies_safe
 from ..driver.sessions.transaction import Transaction
-from ..errors import ReadCutOff, TransactionLost
+from ..errors import TransactionLost
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.statement import Statement
@@ -27,6 +29,11 @@ _log = Logger(__name__)
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
 # Some builds of SQLite overwrite each freed page, which would make a commit as large as the old data.
 _KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
+
+
+def ask(session: Session, sql: str | Statement, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]]:
+    """All rows of a query of the restore. Outside a transaction, it outlasts a leader, as the batches do."""
+    return with_one_more_leader(lambda: session.run(sql, params).fetchall())
 
 
 class RestoringSession:
@@ -70,10 +77,7 @@ class RestoringSession:
         """As Session.atomic, on a connection that has the settings."""
         while True:
             for setting in _SETTINGS:
-                try:
-                    self.set(setting)
-                except ReadCutOff:
-                    self.set(setting)  # for the next leader
+                with_one_more_leader(partial(self.set, setting))
             with self._session.atomic(**options) as block:
                 if not self.value("PRAGMA foreign_keys"):
                     yield block
@@ -99,11 +103,11 @@ class RestoringSession:
 
     def query(self, sql: str, params: Sequence[str]) -> Sequence[Sequence[Any]]:
         """All rows of a query of our own, none of whose columns has a declared type that servers convert."""
-        return self._session.run(SchemaQuery(sql), params).fetchall()
+        return ask(self._session, SchemaQuery(sql), params)
 
     def value(self, sql: str) -> Value:
         """The first value in the first row."""
-        rows = self._session.run(sql).fetchall()
+        rows = ask(self._session, sql)
         return rows[0][0] if rows else None
 
     def objects(self) -> list[SchemaObject]:

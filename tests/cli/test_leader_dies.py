@@ -16,9 +16,10 @@ from dqshell.errors import NodeUnreachable
 from dqshell.wire import messages
 from tests.cli.program import within
 from tests.driver import simulated
-from tests.driver.simulated import CRASH, END, N1, N2, N3, NEWEST, OLDEST, SimulatedCluster
+from tests.driver.simulated import CRASH, END, FROZEN, N1, N2, N3, NEWEST, OLDEST, SimulatedCluster
 from tests.facts import Facts
 
+RESTORE = ["restore", "--force", "--yes", "saved.db", "db"]
 SERVERS = f"{N1},{N2},{N3}"
 REFUSED = NotConnected(errno.ECONNREFUSED, "connection refused")
 DEATH = CRASH.but(ends=True)
@@ -75,6 +76,8 @@ def doomed(tmp_path):
         home = tmp_path / str(last_request)
         (home / "node").mkdir(parents=True)
         (home / "rows.jsonl").write_text('{"a": 42}\n')
+        with closing(sqlite3.connect(home / "saved.db")) as saved:
+            saved.executescript("PRAGMA synchronous=OFF; CREATE TABLE t (a); INSERT INTO t VALUES (42)")
         with pytest.MonkeyPatch.context() as patch, closing(Doomed(home / "node", last_request)) as sim:
             sim.kind = kind
             sim.sqlite.executescript("INSERT INTO t VALUES (7); CREATE TABLE typed (a, at DATETIME)")
@@ -117,13 +120,8 @@ SCRIPT = "INSERT INTO t VALUES (42);\nINSERT INTO t VALUES (43);\nSELECT sum(a) 
 KINDS = [NEWEST, pytest.param(OLDEST, marks=pytest.mark.slow)]
 
 
-@pytest.mark.thorough
-@pytest.mark.parametrize("kind", KINDS, ids=str)
-@pytest.mark.parametrize("command", COMMANDS)
-def test_a_command(doomed, command, kind):
-    words, of_the_user, has_worked = COMMANDS[command]
+def check_each_request(doomed, kind, words, of_the_user, has_worked, stdin=""):
     failures = []
-    stdin = SCRIPT if command in ("script", "transaction") else ""
     for number in count(1):
         with doomed(kind, number) as sim:
             done = within("-s", SERVERS, *words, stdin=stdin, DQSHELL_CREATE="", XDG_STATE_HOME=str(Path.cwd()))
@@ -135,6 +133,32 @@ def test_a_command(doomed, command, kind):
             break
     assert number > 3
     assert not failures, "\n".join(failures)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("kind", KINDS, ids=str)
+@pytest.mark.parametrize("command", COMMANDS)
+def test_a_command(doomed, command, kind):
+    stdin = SCRIPT if command in ("script", "transaction") else ""
+    check_each_request(doomed, kind, *COMMANDS[command], stdin)
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(("options", "of_the_user"), [([], ["BEGIN"]), (["--table", "t"], [])], ids=["whole", "table"])
+def test_a_restore(doomed, options, of_the_user):
+    """Only the restore of a table has commit tokens, and so repeats its transaction."""
+    check_each_request(doomed, NEWEST, [*RESTORE, *options], of_the_user, lambda _: rows_in("node/db") == [42])
+
+
+@pytest.mark.parametrize("fault", [DEATH, FROZEN.but(ends=True)], ids=["death", "silence"])
+@pytest.mark.parametrize("failures", [1, 2])
+def test_a_question_of_a_restore_gets_one_more_try(doomed, fault, failures):
+    with doomed(NEWEST, None) as sim:
+        sim.fail("pragma_encoding", *[fault] * failures)
+        done = within("-s", SERVERS, *RESTORE, XDG_STATE_HOME=str(Path.cwd()))
+        expected = (0, [42]) if failures == 1 else (4, [7])
+        assert (done.code, rows_in("node/db")) == expected, done.stderr
+        assert sim.count("pragma_encoding") == 2
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=str)

@@ -21,6 +21,7 @@ from ...backups.sqlite_file import SqliteFile
 from ...backups.unfinished import restore_command
 from ...cluster.readiness.application import wait_after_restore
 from ...driver import Session
+from ...driver.node.crashes import with_one_more_leader
 from ...driver.routing.member_releases import risk_of_another_database
 from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
 from ...import_export.importing.tokens import Tokens
@@ -238,7 +239,7 @@ def _refuse_kine(source: SqliteFile, tables: Sequence[str]) -> None:
 
 
 def _warn_of_kubernetes(console: Console, session: Session) -> None:
-    if is_kubernetes(session):
+    if with_one_more_leader(lambda: is_kubernetes(session)):
         console.tell("warning", RESTORES.what, shown=True)
         console.tell("hint", RESTORES.advice, shown=True)
 

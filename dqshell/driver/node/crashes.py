@@ -10,11 +10,14 @@ does on the next leader anyway. A copy of a database is not routine, nor is anyt
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import TypeVar
 
 from ...errors import ConnectionDropped, ConnectionLost, Error, NoAnswer, NodeUnreachable, NotSent, ReadCutOff
 from ...system.shell_command import shell_command
+
+_Answer = TypeVar("_Answer")
 
 LARGE_COPY_BYTES = 1 << 24  # a smaller copy takes a node only milliseconds, and little memory
 
@@ -29,6 +32,19 @@ def died_in_routine(error: Error) -> bool:
     if error.may_have_crashed:
         return error.was_routine
     return isinstance(error, (NodeUnreachable, NotSent)) and not isinstance(error.__cause__, NoAnswer)
+
+
+def with_one_more_leader(ask: Callable[[], _Answer]) -> _Answer:
+    """Call `ask`, which runs queries of our own on a session. If the leader fails meanwhile, call it once more.
+
+    Each query must read the schema, or pass once over a table. The bound of the retry rule is too rough for those.
+    """
+    try:
+        return ask()
+    except ReadCutOff as error:
+        if error.was_routine:  # the session has tried a second leader already
+            raise
+    return ask()
 
 
 def during_copy(error: Error, size: int | None) -> Error:

@@ -12,8 +12,9 @@ from typing import NamedTuple
 
 from ...driver import Session, Value
 from ...driver.bulk.self_references import SelfReference
+from ...driver.node.crashes import with_one_more_leader
 from ...driver.sessions.schema_changes import change_schema
-from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
+from ...errors import DataError, InterfaceError, ProgrammingError
 from ...render.literals import identifier
 from ...render.values import real_text
 from ...sqltext.quoting import fold, quoted
@@ -46,10 +47,7 @@ def named_columns(names: Collection[str]) -> str:
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
     """The rows of one of our own queries. An import outlasts a leader, so it gets one more try, as its batches do."""
-    try:
-        return session.run(sql, params).fetchall()
-    except ReadCutOff:
-        return session.run(sql, params).fetchall()
+    return with_one_more_leader(lambda: session.run(sql, params).fetchall())
 
 
 def drop_if_empty(session: Session, table: str) -> bool:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from random import Random
 
 _SUBJECT = "restore --table"
-_NOT_APPLIED, _TIMED_OUT = 4, 124  # exit codes
+_TIMED_OUT = 124  # an exit code
 _SCHEMA = """CREATE TABLE books (id INTEGER PRIMARY KEY, title UNIQUE, content);
     CREATE TABLE loans (book REFERENCES books ON DELETE CASCADE);
     CREATE TABLE events (tag);
@@ -61,6 +61,4 @@ def _judge(user: User, run: Run, rows: int, is_large: bool) -> Finding:
         return Finding(_SUBJECT, RIGHT)
     if is_large and run.code == _TIMED_OUT:
         return Finding(_SUBJECT, EXCUSED, "a large load does not go on while a voter is down", run)
-    if run.code == _NOT_APPLIED and "cut off" in run.stderr:
-        return Finding(_SUBJECT, EXCUSED, "the leader ended during a read for the plan", run)
     return Finding(_SUBJECT, NEEDLESS, "it did not come to its end", run)
