@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import subprocess
+import time
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
@@ -147,6 +148,24 @@ class LxdMembers:
             member.run("lxd", "waitready", "--timeout", "50")
         return member
 
+    def start_together(self, numbers: list[int]) -> None:
+        """Start these members again, and do what their unit's Restart=on-failure does until all are ready.
+
+        LXD 6 ends if the leadership moves while it opens its database, as it often does right after a first election.
+        That needs no dqshell: it ended in 8 of 58 starts of two members of three.
+        """
+        for number in numbers:
+            self.start(number, waits=False)
+        deadline = time.monotonic() + 50
+        while waiting := [number for number in numbers if not is_ready(self.running[number])]:
+            for number in waiting:
+                has_ended = self.running[number].process.poll() is not None
+                log = (self.home / f"m{number}.out").read_text(errors="replace")
+                assert time.monotonic() < deadline, log
+                if has_ended:
+                    assert "Failed initializing global database" in log, log
+                    self.start(number, waits=False)
+
     def form(self, size: int) -> Member:
         """Start so many members, and make one cluster of them. Returns the first."""
         return form_lxd_cluster([self.start(number, waits=False) for number in range(1, size + 1)])
@@ -160,6 +179,11 @@ class LxdMembers:
             member.process.kill()
         for member in self.running.values():
             member.process.wait()
+
+
+def is_ready(member: Member) -> bool:
+    words = ["env", f"LXD_DIR={member.home}", "lxd", "waitready", "--timeout", "1"]
+    return subprocess.run(words, capture_output=True, check=False).returncode == 0
 
 
 def lxc(member: Member, *words: str, input: str = "") -> None:
@@ -257,12 +281,9 @@ def test_an_address_in_lxds_database_is_mended_while_all_members_are_stopped(tmp
         assert f"update nodes 3: address '{NOBODY}' -> " in done.stderr
 
         order = sorted(members.running, key=lambda number: number != newest)
-        for number in order:
-            members.running[number] = members.running[number]._replace(process=lxd_daemon(tmp_path, number))
-            if number == order[1]:
-                members.running[newest].run("lxd", "waitready", "--timeout", "50")
+        members.start_together(order[:2])
+        members.start_together(order[2:])
         for member in members.running.values():
-            member.run("lxd", "waitready", "--timeout", "50")
             assert nodes(member, "SELECT name, address FROM nodes ORDER BY id") == right
     finally:
         members.kill_all()
