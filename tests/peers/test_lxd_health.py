@@ -165,9 +165,9 @@ def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
         members.start(2)
         stored = "SELECT role FROM raft_nodes WHERE id = 2"
         wait_until(lambda: local.execute(stored).fetchall() == [(VOTER,)], "no heartbeat has corrected the file")
-    lxc(first, "config", "set", "cluster.offline_threshold", "11")  # the least that it takes
     with members.bare_client() as client:
         client.transfer(2)
+    # With a lower cluster.offline_threshold, they could be offline only until m1 ends its last round of heartbeats.
     wait_until(lambda: len(members.with_status("Offline")) == 3, "LXD does not count them as offline")
 
     problem = members.problem("as offline")
