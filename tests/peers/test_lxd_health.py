@@ -167,7 +167,8 @@ def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
         wait_until(lambda: local.execute(stored).fetchall() == [(VOTER,)], "no heartbeat has corrected the file")
     with members.bare_client() as client:
         client.transfer(2)
-    # With a lower cluster.offline_threshold, they could be offline only until m1 ends its last round of heartbeats.
+    # Keep the default cluster.offline_threshold. With a lower one, all members can look offline for a moment before m1
+    # has written its last round of heartbeats, and this wait would end too early.
     wait_until(lambda: len(members.with_status("Offline")) == 3, "LXD does not count them as offline")
 
     problem = members.problem("as offline")

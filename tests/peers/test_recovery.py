@@ -151,8 +151,8 @@ class LxdMembers:
     def start_together(self, numbers: list[int]) -> None:
         """Start these members again, and do what their unit's Restart=on-failure does until all are ready.
 
-        LXD 6 ends if the leadership moves while it opens its database, as it often does right after a first election.
-        That needs no dqshell: it ended in 8 of 58 starts of two members of three.
+        LXD 6 can exit while it opens its database after a cold start, probably because a second election interrupts it.
+        Without dqshell, it did so in 8 of 58 starts of two members of three.
         """
         for number in numbers:
             self.start(number, waits=False)
