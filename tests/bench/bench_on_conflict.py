@@ -1,7 +1,8 @@
 """`dqshell import --on-conflict` against a plain import of the same file into the empty table, on three nodes.
 
 Run it by `./dev bench on_conflict [ROWS]`. Before each import, the table has none, every second or all of the rows,
-with other values. All take turns; the ratios are the medians of those of each turn.
+with other values. All take turns, and the ratios compare the mean times. On a virtual machine, the same import can take
+twice as long from one run to the next, so it takes many turns to tell a ratio of 1.4 from the limit of 1.5.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 
 ROWS = 200_000
-RUNS = 3
+TURNS = 12
 TABLES = {"one key": "name TEXT", "two keys": "name TEXT UNIQUE"}
 OLD_ROWS = {"all new": "0", "half new": "i % 2", "none new": "1"}  # the condition for the rows that the table has
-CASES = [(action, share) for action in ("update", "ignore") for share in OLD_ROWS]
+ACTIONS = ("update", "ignore")
 
 
 def fill(addresses: list[str], table: str, share: str, count: int) -> int:
@@ -49,24 +50,30 @@ def imported(addresses: list[str], path: Path, expected: str, *options: str) -> 
     return time.perf_counter() - begun
 
 
+def compare(addresses: list[str], path: Path, table: str, count: int) -> None:
+    """Print the ratios for one table. The plain import runs most often, because its noise would enter all of them."""
+    plain = []
+    times: dict[tuple[str, str], list[float]] = {(action, share): [] for action in ACTIONS for share in OLD_ROWS}
+    for _ in range(TURNS):
+        for share in OLD_ROWS:
+            fill(addresses, table, "all new", count)
+            plain.append(imported(addresses, path, f"{count:,} rows"))
+            for action in ACTIONS:
+                new = count - fill(addresses, table, share, count)
+                times[action, share].append(imported(addresses, path, f" {new:,} new", "--on-conflict", action))
+    baseline = statistics.mean(plain)
+    print(f"a plain import with {table} takes {baseline:.2f} s, from {min(plain):.2f} to {max(plain):.2f} s")
+    for (action, share), seconds in times.items():
+        print(f"{table}, {action}, {share}: ratio {statistics.mean(seconds) / baseline:.2f}", flush=True)
+
+
 def main() -> None:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else ROWS
     with tempfile.TemporaryDirectory() as directory, Sandbox.private(3) as sandbox:
-        path, addresses = Path(directory, "rows.csv"), sandbox.addresses
+        path = Path(directory, "rows.csv")
         path.write_text("".join(f"{i},name of item {i},{i / 7},2024-01-01 {i}\n" for i in range(count)))
         for table in TABLES:
-            plain = []
-            ratios: dict[tuple[str, str], list[float]] = {case: [] for case in CASES}
-            for _ in range(RUNS):
-                fill(addresses, table, "all new", count)
-                plain.append(imported(addresses, path, f"{count:,} rows"))
-                for action, share in CASES:
-                    new = count - fill(addresses, table, share, count)
-                    seconds = imported(addresses, path, f" {new:,} new", "--on-conflict", action)
-                    ratios[action, share].append(seconds / plain[-1])
-            print(f"a plain import with {table} takes {statistics.median(plain):.2f} s")
-            for (action, share), values in ratios.items():
-                print(f"{table}, {action}, {share}: ratio {statistics.median(values):.2f}", flush=True)
+            compare(sandbox.addresses, path, table, count)
 
 
 if __name__ == "__main__":
