@@ -195,7 +195,7 @@ def encode_head(headers: Sequence[tuple[int, int, int]], crc: int) -> bytes:
     return FORMAT.to_bytes(8, "little") + checksum(head).to_bytes(4, "little") + crc.to_bytes(4, "little") + head
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)  # a log has one for each entry, and a frozen one takes much longer to make
 class Frames:
     """A transaction: whole pages, which replace the old ones.
 

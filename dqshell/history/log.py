@@ -37,7 +37,7 @@ from .outline import EntryEffect, read_effect, read_outline
 _COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)  # a log has one for each entry, and a frozen one takes much longer to make
 class LogEvent:
     """An entry that has written pages, changed the members, or begun a term. A Log keeps no others."""
 
