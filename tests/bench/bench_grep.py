@@ -9,7 +9,7 @@ is by the clock. The baseline unpacks the archive.
 from __future__ import annotations
 
 import os
-import statistics
+import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
@@ -26,6 +26,7 @@ from tests.data_directory.build import Home
 from tests.history.recorded import Recorded
 
 _TURNS = 3
+_FIRST_LINE_TURNS = 12  # it takes a second, and for that long a shared machine may be only half as fast
 _BEGIN = 1_750_000_000  # the time of the first transaction
 _RARE_EACH = 5000  # transactions, of which one has the rare text
 _NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {})"
@@ -120,6 +121,17 @@ def build(path: Path, application: str, count: int) -> None:
         copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
 
 
+def cpu_until_first_line(command: Sequence[str]) -> float:
+    """The seconds of CPU time that a program takes for its first line. It is killed after that."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        line = process.stdout.readline()
+        seconds = big.cpu_time(process.pid)
+        process.kill()
+    assert line, command
+    return seconds
+
+
 def measure(path: Path, application: str, count: int) -> None:
     if not path.exists():
         with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
@@ -133,12 +145,20 @@ def measure(path: Path, application: str, count: int) -> None:
     def show(what: str, times: str, run: big.Run) -> None:
         print(f"{application}, {what}: {times}; {run.memory:.0f} MiB, first line after {run.first:.1f} s", flush=True)
 
-    runs = big.in_turn(_TURNS, {"rare": search("archive", "needle"), "unpacking": bare.unpack(path / "archive")})
+    unpack = bare.unpack(path / "archive")
+    runs = big.in_turn(_TURNS, {"rare": search("archive", "needle"), "unpacking": unpack})
     show("archive, rare text", big.cpu_compared(runs["rare"], runs["unpacking"], "unpacking"), runs["rare"][-1])
-    common = big.Run(search("archive", _APPLICATIONS[application][3]))
+
+    common_search = search("archive", _APPLICATIONS[application][3])
+    common = big.Run(common_search)
     show("archive, common text", f"CPU time {common.cpu:.2f} s", common)
-    unpacking = statistics.median(run.cpu for run in runs["unpacking"])
-    print(f"{application}, first line: CPU time {big.compared([common.first_cpu], [unpacking], 'unpacking')}")
+
+    first_lines, unpackings = [], []
+    for _ in range(_FIRST_LINE_TURNS):
+        first_lines.append(cpu_until_first_line(common_search))
+        unpackings.append(big.Run(unpack).cpu)
+    print(f"{application}, first line: CPU time {big.compared(first_lines, unpackings, 'unpacking')}")
+
     plain = big.Run(search("directory", "needle"))
     show("directory, rare text", f"CPU time {plain.cpu:.2f} s", plain)
 
