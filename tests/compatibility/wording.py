@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 _WORD = re.compile(r"[^\W_]+(?:[._][^\W_]+)*")  # an address or a file's name is one word
+_NUMBER = re.compile(r"\d+(?:\.\d+)*")
 _PHRASE = re.compile(r"\b(?=([A-Z]?[a-z]+[,;:]? [a-z]+)\b)")  # two words of prose; SQL is in capitals
 _MESSAGE = re.compile(r"^(?:error|warning|notice|hint|detail): .*(?:\n .*)*", re.MULTILINE)
 
@@ -110,7 +111,10 @@ class Wording:
         return True
 
     def _has_values(self, found: str, message: str) -> bool:
-        return all(word in found for word in _WORD.findall(message) if word.lower() not in self._words)
+        """A number must be there as a whole. Its digits alone may be in any port, and ports are chosen by chance."""
+        numbers = _NUMBER.findall(found)
+        values = [word for word in _WORD.findall(message) if word.lower() not in self._words]
+        return all(value in numbers if value.isdigit() else value in found for value in values)
 
     def _messages_with(self, found: Any) -> str:
         """All messages of the test, if this is one of them. A value may have moved to another line."""
