@@ -26,6 +26,7 @@ SOURCE = ["error: ", "there is no table ", " leads already", "line "]
         ("'line 3' in done.stderr", "", "error: in the statement at 4", False),
         ("'line 3' in done.stderr", "", "error: 127.0.0.1:9003 refused it", False),
         ("'line 1' in done.stderr", "", "error: 127.0.0.1:9003 refused it", False),
+        ("'there is no table 1.' in done.stderr", "", "error: none is in version 1.10.0", True),
         ("'127.0.0.1:9003 leads already' in done.stderr", "", "notice: the leader is 127.0.0.1:9003.", True),
         ("'there is no table' in done.stderr", "", "", False),
         ("done.stderr == ''", "", "notice: something", False),

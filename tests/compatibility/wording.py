@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 _WORD = re.compile(r"[^\W_]+(?:[._][^\W_]+)*")  # an address or a file's name is one word
-_NUMBER = re.compile(r"\d+(?:\.\d+)*")
+_NUMBER = re.compile(r"(\d+)(?:\.\d+)*")  # of a version or an address, only the first part counts
 _PHRASE = re.compile(r"\b(?=([A-Z]?[a-z]+[,;:]? [a-z]+)\b)")  # two words of prose; SQL is in capitals
 _MESSAGE = re.compile(r"^(?:error|warning|notice|hint|detail): .*(?:\n .*)*", re.MULTILINE)
 
