@@ -7,6 +7,11 @@ nodes' files.
 The baseline is the longest pause while bare TRANSFER requests pass the leadership once around the voters. It takes
 turns with the rolling restarts. It restarts no node, because that can cost an election of seconds if it is done by
 hand, and any pause would look short beside that.
+
+Now and then, a transfer pauses the writes until the next heartbeat, for 0.5 to 1 s. The sandbox's nodes leave Nagle's
+algorithm on, so a follower is often 40 ms behind, and a new leader gives it another try only then (progress.c,
+progressShouldReplicate). That matters if the answers of the others are lost on connections from before a restart. With
+five voters, it hits about one in five of the later rolling restarts, so the median needs more than one cluster.
 """
 
 from __future__ import annotations
@@ -29,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 DRAINS = 7
+CLUSTERS = 3  # of each kind, for the rolling restarts
 ROLLING_RESTARTS = 3  # of the same cluster, so that the later ones meet connections from before a restart
 STABLE = 1  # seconds between the return of a node and the next step
 
@@ -101,14 +107,18 @@ def main() -> None:
             print(f"drain, {what:<34} median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms", flush=True)
     beyond, bare = [], []
     for voters, standbys, *options in (3, 0), (3, 2), (5, 0), (5, 2), (3, 0, "--no-proof"), (5, 0, "--no-proof"):
-        elections, failed, found = zip(*rolling_restarts(voters, standbys, *options), strict=True)
+        costs = []
+        for _ in range(CLUSTERS):
+            costs += rolling_restarts(voters, standbys, *options)
+            bare.append(pause_of_transfers(voters, standbys))
+        elections, failed, found = zip(*costs, strict=True)
         medians.append(statistics.median(found))
-        bare.append(pause_of_transfers(voters, standbys))
         beyond.append(max(elections) - (1 if options else voters + 1))
         what = " ".join([f"{voters} voters, {standbys} stand-bys", *options])
         print(
             f"rolling restart, {what:<33} at most {max(elections)} elections and {max(failed)} failed writes; "
-            f"longest pause: median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms; bare {bare[-1]:4.0f} ms",
+            f"longest pause: median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms; "
+            f"bare {statistics.median(bare[-CLUSTERS:]):4.0f} ms",
             flush=True,
         )
     print(f"the worst median: {big.compared([max(medians)], [statistics.median(bare)], 'bare transfers', 'ms')}")

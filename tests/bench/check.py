@@ -112,7 +112,7 @@ GOALS = {
     ],
     # The election. It takes about half a second here, so a fifth allows for two rounds of the search for the leader.
     "failover": [("from the kill", "ratio", "<=", 1.2)],
-    # Bare transfers. We also hold the write lock and restart nodes, but no write may have to wait for a timeout.
+    # Bare transfers. We also hold the write lock and restart nodes, but usually no write may wait for a heartbeat.
     "drain": [("the worst median", "ratio", "<=", 3.5), ("elections beyond", "allowed:", "<=", 0)],
 }
 
