@@ -94,7 +94,7 @@ class Application(ABC):
 
     @abstractmethod
     def write_megabyte(self, host: Host) -> bool:
-        """Replace a large object, which `check` ignores. Returns whether that was acknowledged."""
+        """Replace a large object, which `check` ignores. Returns whether the cluster still accepts writes."""
 
     @abstractmethod
     def _store(self, host: Host, name: str) -> bool: ...
@@ -217,7 +217,9 @@ class Incus(Application):
     def write_megabyte(self, host: Host) -> bool:
         # Through its API, this would also fail whenever a member cannot be notified.
         sql = f"UPDATE profiles SET description = '{_large_value()}' WHERE name = 'default'"
-        return host.as_root(f"timeout 10 {self.admin} sql global -", code=None, stdin=sql).code == 0
+        done = host.as_root(f"timeout 10 {self.admin} sql global -", code=None, stdin=sql)
+        # This command does not wait for the lock, which another member may hold for a moment.
+        return done.code == 0 or "database is locked" in done.text
 
     def _store(self, host: Host, name: str) -> bool:
         return host.as_root(f"timeout 10 {self.client} profile create {name}", code=None).code == 0
