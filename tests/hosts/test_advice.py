@@ -57,8 +57,7 @@ def test_advice_about_the_members_of_incus(incus: Incus) -> None:
 
     columns = "name, description, address, schema, api_extensions, arch, state"
     pending = f"INSERT INTO nodes ({columns}) SELECT 'n9', '', '{GHOST}', 1, 1, arch, 1 FROM nodes LIMIT 1"
-    insert = f"incus admin sql global {quote(pending)}"
-    wait_for(lambda: "database is locked" not in leader.as_root(insert, code=None).text, "the write lock")
+    leader.as_root(f"incus admin sql global {quote(pending)}")
     follow_everywhere(incus, "is pending")
 
     leader.as_root(f"incus cluster evacuate --force {lost.name}")
