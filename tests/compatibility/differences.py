@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 # The newest comes first.
 RELEASES = [
+    "de4d7f1",
     "52c5e1b",
     "a767664",
     "c5949ce",
