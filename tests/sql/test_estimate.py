@@ -38,6 +38,8 @@ SCHEMA = [
     "CREATE VIEW renamed (n, p) AS SELECT * FROM pairs a",
     "CREATE VIEW sales AS SELECT a.name, b.* FROM users a JOIN orders b ON b.user = a.id",
     "CREATE VIEW few AS SELECT a.id FROM sparse a",
+    """CREATE VIEW labelled(id, kind, sort) AS SELECT id, name, 0 FROM users WHERE id < 9
+        UNION SELECT o.id, u.name || '/' || o.price, o.kind FROM users u JOIN orders o ON o.user = u.id""",
     "PRAGMA temp_store = MEMORY",
     'CREATE TEMP TABLE "my notes" (x)',
     filling("users", 10_000, "i, 'u' || i, i % 3, 1.5, 'yes'"),  # to select the last two would crash the node
@@ -66,6 +68,7 @@ HUGE = [
     "SELECT * FROM users u WHERE EXISTS (SELECT 1 FROM orders WHERE price + u.id = 0)",
     "SELECT * FROM sparse WHERE id IN (SELECT price FROM pairs)",
     "SELECT count(*) FROM users a JOIN users b ON a.id < b.id",
+    "SELECT count(*) FROM users u LEFT JOIN labelled l ON l.sort = u.kind",
     "SELECT count(*) FROM users JOIN orders USING (kind)",
     "SELECT count(*) FROM users a JOIN users b ON a.seen = b.seen AND a.active = b.active",
     "SELECT count(*) FROM orders a JOIN orders b ON a.user = b.user",
@@ -106,6 +109,10 @@ ORDINARY = [
     "SELECT * FROM orders a LEFT JOIN orders b ON b.user = a.id",
     "SELECT * FROM users a JOIN users b USING (name)",
     "SELECT * FROM users LEFT JOIN keyed ON a = id",
+    # These columns only have the name of one with few values.
+    "SELECT count(*) FROM users u LEFT JOIN labelled l ON l.kind = u.name",
+    "WITH c AS MATERIALIZED (SELECT id kind FROM users) SELECT count(*) FROM c a JOIN c b USING (kind)",
+    "WITH c(kind) AS MATERIALIZED (SELECT kind || name FROM users) SELECT count(*) FROM c a JOIN c b USING (kind)",
     "SELECT * FROM sparse a, sparse b, sparse c",
     "SELECT * FROM users a, few",
     "SELECT * FROM users WHERE id IN few",

@@ -100,17 +100,17 @@ def rows_for_a_value(source: Source, columns: list[str], size: int, samples: Sam
     # If some values prevail on both sides of a join, they are probably the same, and are searched for most often.
     skew = 1.0
     if spread.skew > 1.5:
-        skews = [samples.spread(table, [name]).skew for table, name in _partners(columns, context)]
+        skews = [samples.spread(table, [name]).skew for table, name in _partners(source, columns, context)]
         skew = min(spread.skew, max(skews, default=1))
     # A few searches may all be for frequent values. But searches for different keys find each row only once.
     return max(spread.average * skew, min(spread.average * spread.skew, size / max(context.runs, 1)))
 
 
-def _partners(columns: list[str], context: Context) -> Iterator[tuple[StoredTable, str]]:
-    """The columns of the outer loops that these are compared with. Through a view, only the name can tell."""
+def _partners(searched: Source, columns: list[str], context: Context) -> Iterator[tuple[StoredTable, str]]:
+    """The columns of the outer loops that these are compared with."""
     pairs = [(each.column, each.other) for each in context.conditions if each.column and each.other]
     for one, other in [*pairs, *(pair[::-1] for pair in pairs)]:
-        named = [source for source in context.sources if source.label == other.table]
-        for source in named or context.sources:
-            if one.name in columns and source.table and source.table.has(other.name):
-                yield source.table, other.name
+        if searched.stored_column(one) in columns:
+            for source in context.sources:
+                if source.table and (name := source.stored_column(other)):
+                    yield source.table, name

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from math import inf, prod, sqrt
 
-from ...sqltext.conditions import Condition
+from ...sqltext.conditions import ColumnName, Condition
 from .catalog import StoredTable
 from .loops import GUESSED_ROWS, Context, Loop, measured, rows_for_a_value, upper_bound
 from .outline import Outline, Select, Source
@@ -200,11 +200,11 @@ class Nests:
         return GUESSED_ROWS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
 
     def _searched(self, step: Step, label: str, context: Context) -> float:
-        """The rows of a subquery that have one value. Unless its columns are a table's, they are taken for a key."""
+        """The rows of a subquery that have one value. Columns that cannot be traced are taken for a key."""
         assert self._samples is not None
-        columns = [column for column, _ in step.terms]
         for source in self._ungrouped_sources(label):
-            if source.table and all(map(source.table.has, columns)):
+            columns = [source.outer_names.get(ColumnName(step.label, name), "") for name, _ in step.terms]
+            if source.table and all(columns):
                 size = max(self._sizes[source.table], 1)
                 return rows_for_a_value(source, columns, size, self._samples, context) * self._made[label].result / size
         return 1

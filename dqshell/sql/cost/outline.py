@@ -15,6 +15,7 @@ from math import inf
 from ...sqltext.conditions import ColumnName, Condition, column_name, conditions
 from ...sqltext.tree import GROUP, Node, items, read_tree, split, word_at, written
 from .catalog import Catalog, StoredTable
+from .origins import TracedColumn, renamed, traced_compound, traced_result
 
 _CLAUSES = frozenset("SELECT VALUES FROM WHERE GROUP HAVING WINDOW ORDER LIMIT".split())
 _JOIN_KINDS = frozenset("NATURAL LEFT RIGHT FULL OUTER INNER CROSS".split())
@@ -66,6 +67,15 @@ class Source:
     table: StoredTable | None = None
     query: str = ""  # the label of the query that makes its rows
     tests: list[Condition] = field(default_factory=list)  # the cheap conditions that need no other table
+    columns: list[TracedColumn] = field(default_factory=list)
+    # The names under which subqueries and views pass on the columns of its stored table.
+    outer_names: dict[ColumnName, str] = field(default_factory=dict)
+
+    def stored_column(self, column: ColumnName) -> str:
+        """The column of its stored table that this name stands for, also outside of a view; "" if there is none."""
+        if self.table and column.table in ("", self.label) and self.table.has(column.name):
+            return column.name
+        return self.outer_names.get(column, "")
 
 
 @dataclass
@@ -85,6 +95,7 @@ class Outline:
     def __init__(self, sql: str, catalog: Catalog) -> None:
         self.sources: dict[str, Source] = {}
         self._catalog = catalog
+        self._results: dict[str, list[TracedColumn]] = {}  # by the label of a query
         self._labels = (f"dqshell_{number}" for number in count())
         catalog.load_tables_of(sql)
         whole = Node(GROUP, inside=read_tree(sql))
@@ -105,12 +116,16 @@ class Outline:
         group.inside = nodes[:begin]
         parts = split(nodes[begin:], ("UNION", "INTERSECT", "EXCEPT"))
         selects = []
+        results = []
         for operator, part in parts:
             clauses = dict(split(part, _CLAUSES))
             if len(parts) == 1:
                 _replace_min_or_max(clauses)
             selects.append(self._select(clauses, scope.inner(), label))
+            sources = {source.label: source.columns for source in selects[-1].sources}
+            results.append(traced_result(clauses.get("SELECT", []), sources))
             group.inside += _joined([(operator, []), *clauses.items()])
+        self._results[label] = traced_compound(results)
         compares_rows = any(word_at(part, 0) != "ALL" for _, part in parts[1:])
         for select in selects:
             select.limit = selects[-1].limit
@@ -123,7 +138,11 @@ class Outline:
             scope.common_tables[name.name] = label = next(self._labels)
             _rename(name, label)
         for definition in definitions:
-            self._query(definition[-1], scope, definition[0].text)
+            label = definition[0].text
+            self._query(definition[-1], scope, label)
+            if word_at(definition, 1) == GROUP:
+                names = [name[0].name for name in items(definition[1].inside)]
+                self._results[label] = renamed(self._results[label], names)
 
     def _select(self, clauses: dict[str, list[Node]], scope: _Scope, label: str) -> Select:
         select = Select(label, limit=_limit(clauses.get("LIMIT", [])))
@@ -171,6 +190,7 @@ class Outline:
         self.sources[source.label] = source
         select.sources.append(source)
         head = self._resolve(source, nodes[:end], outside)
+        self._trace(source)
         rest = nodes[end:]
         if word_at(rest, 0) == GROUP:
             self._expressions(rest[0].inside, select, scope, is_result=False)
@@ -180,6 +200,18 @@ class Outline:
         alias = source.name if word_at(rest, 0) in _NO_ALIASES else rest.pop(0).name
         scope.aliases[alias] = source.label
         nodes[:] = [*head, Node(f"AS {source.label} "), *rest]
+
+    def _trace(self, source: Source) -> None:
+        """Give a source its columns, and tell the stored tables that it reads under which names it passes on theirs."""
+        if source.table:
+            source.columns = [TracedColumn(name, (ColumnName(source.label, name),)) for name in source.table.columns]
+        elif source.query:
+            source.columns = self._results.get(source.query, [])  # a recursive query is not finished yet
+            for column in source.columns:
+                for origin in column.origins:
+                    outer_names = self.sources[origin.table].outer_names
+                    outer_names[ColumnName(source.label, column.name)] = origin.name
+                    outer_names[ColumnName("", column.name)] = origin.name
 
     def _resolve(self, source: Source, head: list[Node], scope: _Scope) -> list[Node]:
         """Find out what a source is. Returns what stands for it in the copy."""
