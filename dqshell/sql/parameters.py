@@ -23,6 +23,7 @@ from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..wording import listed, plural
 from .script import DotCommand, Script
+from .unquoted_values import unquoted_value
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
@@ -129,6 +130,12 @@ class Parameters:
             self.of(sql)
 
     def _no_value(self, missing: Sequence[str], sql: str) -> NoValue:
+        if value := unquoted_value(sql, missing[0]):
+            return NoValue(
+                f"{value} needs quotes: without them, {missing[0]} is a parameter, which has no value",
+                statement=sql,
+                advice=f"Write the value as a text: `{text_literal(value)}`",
+            )
         message = f"{listed(missing, _MAX_SHOWN_NAMES)} {plural(len(missing), 'has', 'have')} no value"
         if unused := sorted(self._values.keys() - self._used, key=_with_sign):
             message += f", and {listed(unused, _MAX_SHOWN_NAMES)} {plural(len(unused), 'is', 'are')} not used"
