@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from string import ascii_lowercase, ascii_uppercase, digits, punctuation
 from typing import NamedTuple
 
@@ -91,3 +91,8 @@ def plain_words(sql: str) -> set[str] | None:
     if any(mark in code for mark in _NOT_PLAIN):
         return None
     return set(code.translate(_TO_WORDS).split())
+
+
+def is_upsert(statement: Statement) -> bool:
+    """Whether it is an INSERT that may update a row, with ON CONFLICT ... DO UPDATE."""
+    return statement.mentions("conflict") and ("DO", "UPDATE") in pairwise(tokens(statement.sql))

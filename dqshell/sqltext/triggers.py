@@ -27,7 +27,8 @@ class Trigger:
         self.event = keywords[event_at]
         listed = words[event_at + 2 : keywords.index("ON", event_at)] if keywords[event_at + 1] == "OF" else []
         self.columns = frozenset(folded_name(word) for word in listed if word != ",")
-        self.is_after = keywords[event_at - 1] == "AFTER"
+        is_named_after = keywords[event_at - 2] in ("TRIGGER", "EXISTS", ".")  # the word is not reserved
+        self.is_after = keywords[event_at - 1] == "AFTER" and not is_named_after
         # BEGIN is no reserved word, so a table or column may have that name.
         body_at = event_at + 2
         while keywords[body_at - 1] != "BEGIN" or keywords[body_at] not in _FIRST_WORDS:
@@ -36,3 +37,7 @@ class Trigger:
         if "WHEN" in keywords[:body_at]:
             self.condition = sql[words[keywords.index("WHEN")].end : words[body_at - 1].begin]
         self.steps: list[Statement] = list(statements(sql[words[body_at].begin : words[-1].begin]))
+
+    def is_fired_by(self, event: str, column: str = "") -> bool:
+        """Whether this event may fire it. `column`: the folded name of the only one that an UPDATE sets, if known."""
+        return event == self.event and (not column or not self.columns or column in self.columns)

@@ -20,6 +20,7 @@ from dqshell.kube.guards import unnoticed
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
 from dqshell.sqltext.extent import affected
+from dqshell.sqltext.side_effects import direct_changes
 from dqshell.sqltext.statement import Statement
 from dqshell.sqltext.tokens import spans
 
@@ -148,6 +149,7 @@ def verdicts(sql):
         **{fact: getattr(statement, fact) for fact in [*facts.split(), "pragma_schema"]},
         "target": target and (target.kind, target.schema.lower(), target.on_conflict, target.is_conditional),
         "calls": statement.calls("changes"),
+        "changes": statement.changes_rows and direct_changes(statement, "target"),
         "actions": conflict_actions(sql),
         "refused": [refusal(check_statement, statement, kind) for kind in KINDS],
         "holds": holds_anyway(statement),
