@@ -14,6 +14,7 @@ from ..config.schema import FLAG
 from ..driver.node.advice import KEEP_THE_LEADER
 from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
+from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
 from ..output.console import NO, Console, SeenEnough, safe
 from ..output.recent import RecentStatement
@@ -218,7 +219,7 @@ class PromptConsole(Console):
         if self.view is not None:
             latency = next((node.latency for node in self.view.nodes if node.address == done.node), None)
         done.ended()
-        text = safe(footer(done, in_transaction, latency))
+        text = safe(footer(done, in_transaction, latency, self.environment.width))
         if self._pager is None:
             super().write(f"{text}\n")  # a footer alone needs no pager
         else:
@@ -266,7 +267,7 @@ def _in_background() -> bool:
 _MIN_SHOWN_LATENCY_MS = 2.0
 
 
-def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -> str:
+def footer(done: RecentStatement, in_transaction: bool, latency: float | None, width: int = 80) -> str:
     """Say what a statement did, how long it took, and where.
 
     `latency` is the part of that time spent on the network, in milliseconds.
@@ -281,7 +282,18 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -
     if done.went_on:  # the time is only that until the first rows
         time = f"the first after {time}"
     where = f", {done.node}" if done.node else ""  # no node is needed to end a lost transaction
-    return f"{_effect_in_words(done, in_transaction)} ({time}{where})"
+    effect, facts = _effect_in_words(done, in_transaction), f"({time}{where})"
+    is_too_long = bool(_further_rows(done)) and len(f"{effect} {facts}") > width
+    return f"{effect}\n  {facts}" if is_too_long else f"{effect} {facts}"
+
+
+def _further_rows(done: RecentStatement) -> str:
+    """The words that follow the count, if a DELETE has changed more rows than that; otherwise ""."""
+    statement = done.statement
+    if not isinstance(statement, MeasuredDelete) or not statement.further_rows:
+        return ""
+    more = f"{statement.further_rows:,} more" if statement.is_exact else "more"
+    return f", and {more} by foreign keys or triggers"
 
 
 def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:
@@ -289,7 +301,8 @@ def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:
     if done.rows == 0:
         return "no rows"
     if done.rows is not None:
-        return counted(done.rows, "row")
+        changed = " changed" if _further_rows(done) else ""  # after RETURNING
+        return f"{counted(done.rows, 'row')}{changed}{_further_rows(done)}"
     if control == BEGIN:
         return "transaction open"
     # Releasing the outermost savepoint commits.
@@ -297,7 +310,7 @@ def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:
         return "committed"
     if control == ROLLBACK:
         return "rolled back"
-    effect = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed"
+    effect = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed{_further_rows(done)}"
     if done.statement.reads or control:
         return effect
     if in_transaction:

@@ -18,7 +18,7 @@ from ..driver.sessions.transaction import Transaction
 from ..errors import Effect, Error, Interrupted, TransactionLost
 from ..sqltext.counters import COUNTERS, counters_called
 from ..sqltext.definition import conflict_actions
-from ..sqltext.inserts import insert_head, plain_words
+from ..sqltext.inserts import insert_head, is_upsert, plain_words
 from ..sqltext.patterns import STRING_RUN
 from ..sqltext.quoting import fold
 from ..sqltext.splitter import SplitStatement
@@ -75,6 +75,7 @@ class _Kind:
     def __init__(self, target: StatementTarget | None, most: int) -> None:
         self.target = target
         self.most = most  # how many a batch may have; it follows the time that batches take
+        self.has_upsert = False  # whether one with ON CONFLICT DO UPDATE was run alone; that may reach other tables
         self.seen = 0  # INSERTs of this kind that could have been joined so far
         self.can_join: bool | None = None  # whether several INSERTs can become one; None until that is asked
 
@@ -103,6 +104,8 @@ class Batches:
                 if len(self._kinds) == _MAX_REMEMBERED_KINDS:
                     self._kinds.clear()
                 self._kinds[key] = _kind_of(statement)
+            if self._kinds.get(key, _ALONE) is not _ALONE and is_upsert(statement):
+                self._kinds[key].has_upsert = True
         elif not statement.reads:
             self._kinds.clear()
             # A dump creates many tables. Searching the whole schema after each would take quadratic time.
@@ -117,7 +120,10 @@ class Batches:
         has_neighbour = begin + 1 < len(items) and isinstance(items[begin + 1], SplitStatement)
         if not (self._kinds and has_neighbour) or self._is_harmless is False:
             return None
-        statements, groups, keys = self._collect(items, begin)
+        statements, groups, keys = self._collect(items, begin, len(items))
+        if session.declared.has_virtual_tables:
+            # Such a table may write at the end of a batch, and overwrite changes(). So the last statement runs alone.
+            statements, groups, keys = self._collect(items, begin, begin + len(statements) - 1)
         if len(statements) < _MIN_BATCH_STATEMENTS:
             return None
         try:
@@ -133,7 +139,9 @@ class Batches:
             return None
         return CombinedStatements(statements, texts, keys & self._kinds.keys())
 
-    def _collect(self, items: Sequence[Item], begin: int) -> tuple[list[SplitStatement], list[Group], set[str]]:
+    def _collect(
+        self, items: Sequence[Item], begin: int, end: int
+    ) -> tuple[list[SplitStatement], list[Group], set[str]]:
         """As many statements of known kinds as fit into a batch; the same in groups; and the keys of their kinds."""
         statements: list[SplitStatement] = []
         groups: list[Group] = []
@@ -142,7 +150,7 @@ class Batches:
         rows: list[str] = []
         most = _MAX_BATCH_STATEMENTS
         size = 0
-        for place in range(begin, len(items)):
+        for place in range(begin, end):
             item = items[place]
             if not isinstance(item, SplitStatement):
                 break
@@ -169,6 +177,8 @@ class Batches:
         words = plain_words(together)
         if words is None or words & _NOT_IN_BATCHES or "\0" in together:
             return []
+        if "UPDATE" in words and any(self._has_first_upsert(head, rows) for head, rows in groups):
+            return []
         if self._is_harmless is None:
             suspects = schema_of(session).objects(mentioning=["ROLLBACK", *COUNTERS])
             self._is_harmless = not any(_is_hazard(suspect.sql) for suspect in suspects)
@@ -185,6 +195,11 @@ class Batches:
             else:
                 texts += [head + row for row in rows]
         return [*texts, last]
+
+    def _has_first_upsert(self, head: str, rows: list[str]) -> bool:
+        if not head or self._kinds[head].has_upsert:
+            return False
+        return any(is_upsert(Statement(head + row)) for row in rows)
 
     @staticmethod
     def _joins(kind: _Kind, rows: int, session: Session) -> bool:

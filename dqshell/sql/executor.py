@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from ..driver import Result, Session, Value
+from ..driver.sessions.further_rows import MeasuredDelete
 from ..driver.sessions.ignored_pragmas import without_effect
 from ..errors import Cancelled, Effect, Error, InterfaceError, Interrupted, Outdated, interrupted
 from ..output.console import Console, SeenEnough
@@ -97,6 +98,8 @@ class Executor:
         """
         sent = self._pipeline.take(sql)
         statement = sent or _parse(sql)
+        if statement.verb == "DELETE" and self._console.has_footer:
+            statement = MeasuredDelete(sql)
         along: Sequence[Statement] = ()
         if sent is None and params is None and behind and self._may_send_ahead():
             along = self._pipeline.fill(statement, behind)

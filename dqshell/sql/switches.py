@@ -19,7 +19,8 @@ class RunOptions:
         self.echo = self.timer = self.changes = self.plans = False
         self.keeps_going = keeps_going
         self.is_behind = False
-        self._last = self._total = 0
+        self._last: int | None = 0  # None if the count was lost with the server's answer
+        self._total = 0
 
     @property
     def reports_each_statement(self) -> bool:
@@ -33,11 +34,12 @@ class RunOptions:
 
     def after(self, console: Console, done: RecentStatement) -> None:
         """Called after a statement was applied."""
-        if done.changed is not None:
+        if done.statement.changes_rows:
             self._last = done.changed
-            self._total += done.changed
+            self._total += done.changed or 0
         if self.changes:
-            console.line(f"changes: {self._last}   total_changes: {self._total}")
+            last = "unknown" if self._last is None else self._last
+            console.line(f"changes: {last}   total_changes: {self._total}")
         if self.timer:
             done.ended()
             # The footer has the same time, unless more rows came long after the first ones.

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .quoting import folded_name
-from .tokens import tokens
+from .quoting import folded_name, unquoted
+from .tokens import read_tokens, tokens
 
 LAST_INSERT_ROWID, CHANGES, TOTAL_CHANGES = COUNTERS = ("last_insert_rowid", "changes", "total_changes")
 
@@ -16,3 +16,13 @@ def counters_called(sql: str) -> set[str]:
     words = [word for word in tokens(sql) if word != "*"]  # SQLite takes changes(*) for changes()
     names = {folded_name(word) for place, word in enumerate(words) if words[place + 1 : place + 3] == ["(", ")"]}
     return names.intersection(COUNTERS)
+
+
+def name_of_plain_count(sql: str) -> str:
+    """For `SELECT changes()`, with or without `AS name`: the name of its column. For any other statement, ""."""
+    words = read_tokens(sql)
+    if [word.lower() for word in words[:4]] != ["select", CHANGES, "(", ")"]:
+        return ""
+    if len(words) == 4:
+        return sql[words[1].begin : words[3].end]
+    return unquoted(words[5]) if len(words) == 6 and words[4].upper() == "AS" else ""

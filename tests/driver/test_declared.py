@@ -17,6 +17,7 @@ from dqshell.driver import Connection, Search, Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
 from dqshell.errors import Busy, DatabaseError, IntegrityError
 from dqshell.sqltext.statement import Statement
+from tests.cli.program import within
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:
@@ -436,6 +437,93 @@ def test_what_a_trigger_writes_into_another_table_is_looked_at(writer: Session) 
     writer.run("CREATE TRIGGER copied AFTER INSERT ON source BEGIN INSERT INTO t(ok) VALUES (NEW.a); END")
     with pytest.raises(IntegrityError, match=r"t\.ok"):
         writer.run("INSERT INTO source VALUES ('no')")
+
+
+WAYS_TO_A_TYPED_COLUMN = {
+    "a view": (
+        [
+            "CREATE VIEW v AS SELECT 1 AS a",
+            "CREATE TRIGGER put INSTEAD OF UPDATE ON v BEGIN UPDATE far SET ok = NEW.a; END",
+        ],
+        "UPDATE v SET a = 'no'",
+    ),
+    "a chain of triggers": (
+        [
+            "CREATE TABLE step(a)",
+            "CREATE TRIGGER one AFTER DELETE ON near BEGIN INSERT INTO [STEP] VALUES ('no'); END",
+            "CREATE TRIGGER two BEFORE INSERT ON step BEGIN UPDATE 'far' SET ok = NEW.a; END",
+        ],
+        "DELETE FROM near",
+    ),
+    "a temporary trigger": (
+        ["CREATE TEMP TRIGGER own AFTER INSERT ON near BEGIN INSERT INTO far VALUES ('no'); END"],
+        "INSERT INTO near VALUES (2)",
+    ),
+    "an upsert": (
+        ["CREATE TRIGGER later AFTER UPDATE ON near BEGIN UPDATE far SET ok = 'no'; END"],
+        "INSERT INTO near VALUES (1) ON CONFLICT(id) DO UPDATE SET id = 2",
+    ),
+    "ON UPDATE CASCADE": (
+        ["CREATE TABLE child(ok BOOLEAN REFERENCES near ON UPDATE CASCADE)", "INSERT INTO child VALUES (1)"],
+        "UPDATE near SET id = 'no'",
+    ),
+    "the trigger of a child that REPLACE deletes": (
+        [
+            "CREATE TABLE child(id REFERENCES near ON DELETE CASCADE)",
+            "INSERT INTO child VALUES (1)",
+            "CREATE TRIGGER gone AFTER DELETE ON child BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        "REPLACE INTO near VALUES (1)",
+    ),
+}
+
+
+@pytest.mark.parametrize("way", WAYS_TO_A_TYPED_COLUMN)
+@pytest.mark.parametrize("before", ["nothing", "a new connection", "BEGIN"])
+def test_a_typed_column_is_guarded_on_each_way_to_it(writer: Session, way: str, before: str) -> None:
+    schema, write = WAYS_TO_A_TYPED_COLUMN[way]
+    for sql in "CREATE TABLE near(id PRIMARY KEY)", "CREATE TABLE far(ok BOOLEAN)", "INSERT INTO near VALUES (1)":
+        writer.run(sql)
+    for sql in "INSERT INTO far VALUES (1)", *schema:
+        writer.run(sql)
+    if before == "a new connection" and writer.temporary.are_none:
+        writer.reconnect("to lose the triggers")
+    elif before == "BEGIN":
+        writer.run("BEGIN")
+    with pytest.raises(IntegrityError, match="ok is BOOLEAN"):
+        writer.run(write)
+
+
+def test_what_the_updates_of_an_import_can_reach_is_guarded(cluster: Sandbox, writer: Session) -> None:
+    writer.run("CREATE TABLE source(id PRIMARY KEY, a)")
+    writer.run("INSERT INTO source VALUES ('one', 1)")
+    writer.run("CREATE TRIGGER copied AFTER UPDATE ON source BEGIN INSERT INTO t(ok) VALUES (NEW.a); END")
+    words = "import", "-", "source", "-H", "--on-conflict", "update"
+    done = within("-s", cluster.addresses[0], *words, stdin="id,a\none,no\n", DQSHELL_DATABASE=writer.database)
+    assert (done.code, "t.ok is BOOLEAN" in done.stderr) == (1, True), done
+
+
+def test_only_the_tables_that_a_write_can_reach_are_guarded(writer: Session) -> None:
+    writer.run("CREATE TABLE log(at DATETIME)")
+    for name in "abc":
+        writer.run(f"CREATE TABLE {name}(id PRIMARY KEY, at DATE, t REFERENCES t ON DELETE SET NULL)")
+        writer.run(f"CREATE TRIGGER {name} AFTER DELETE ON {name} BEGIN INSERT INTO log SELECT max(at) FROM a; END")
+    writer.reconnect("to lose the triggers")
+    for sql, guarded in ("DELETE FROM t", ""), ("INSERT INTO b(id) VALUES (1)", "b"), ("DELETE FROM c", "b log"):
+        writer.run(sql)
+        tables = writer.run("SELECT DISTINCT tbl_name FROM sqlite_temp_master ORDER BY 1").fetchall()
+        assert [name for (name,) in tables] == guarded.split()
+
+
+def test_the_first_write_of_a_transaction_reads_nothing_before(cluster: Sandbox, writer: Session) -> None:
+    """After a read, another client's commit would make that write fail."""
+    writer.run("CREATE TRIGGER noted AFTER DELETE ON t BEGIN SELECT 1; END")
+    with Session(cluster.addresses, writer.database) as other:
+        other.run("BEGIN")
+        connection = other._state.link.connection
+        requests = connection.requests
+        other.run("DELETE FROM t")
+        assert connection.requests == requests + 1
 
 
 def test_what_a_transaction_has_taken_back_is_made_again(writer: Session) -> None:

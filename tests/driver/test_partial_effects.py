@@ -110,6 +110,41 @@ def test_a_trigger_with_fail_makes_no_doubt_of_what_has_nothing_to_do_with_it(se
     assert values(session, "t") == values(session, "child") == []
 
 
+def test_a_trigger_that_only_guards_its_table_leaves_no_doubt(session: Session) -> None:
+    session.run("CREATE TRIGGER up BEFORE UPDATE ON t WHEN new.a < old.a BEGIN SELECT RAISE(FAIL, 'no way back'); END")
+    session.run("CREATE TRIGGER audit AFTER UPDATE ON t BEGIN INSERT INTO log VALUES (old.a); END")
+    session.run("INSERT INTO t VALUES (1), (3)")
+    for sql in "UPDATE t SET a = 0", "UPDATE OR REPLACE t SET a = 0", "UPDATE t SET a = 3":
+        error = violation(session, sql)
+        assert (error.outcome, error.exit_code) == (Outcome.NOT_APPLIED, ExitCode.FAILED)
+    assert (values(session, "t"), values(session, "log")) == ([1, 3], [])
+
+
+def test_an_error_that_no_raise_under_fail_has_caused_leaves_no_doubt(session: Session) -> None:
+    session.run("CREATE TRIGGER small AFTER INSERT ON guarded WHEN new.a > 9 BEGIN SELECT RAISE(ABORT, 'large'); END")
+    session.run("INSERT INTO guarded VALUES (1)")
+    for sql in "INSERT INTO guarded VALUES (1)", "INSERT INTO guarded VALUES (10)":
+        assert violation(session, sql).outcome is Outcome.NOT_APPLIED
+    assert values(session, "log") == [1]
+
+
+def test_what_replace_has_deleted_before_the_failure_is_in_doubt(session: Session) -> None:
+    session.run("CREATE TABLE child (a REFERENCES t(a) ON DELETE CASCADE)")
+    session.run("CREATE TRIGGER kept AFTER DELETE ON child BEGIN SELECT RAISE(FAIL, 'kept'); END")
+    session.run("INSERT INTO t VALUES (1)")
+    session.run("INSERT INTO child VALUES (1)")
+    assert violation(session, "REPLACE INTO t VALUES (1)").outcome is Outcome.UNKNOWN
+    assert values(session, "t") == []
+
+
+def test_a_wrong_type_for_a_strict_table_leaves_nothing(session: Session) -> None:
+    """Inside a transaction, such as the one that we add on newer servers, SQLite keeps the rows before that value."""
+    session.run("CREATE TABLE typed (a INT) STRICT")
+    for action in "ABORT", "IGNORE", "FAIL":
+        error = violation(session, f"INSERT OR {action} INTO typed VALUES (1), ('one')")
+        assert (error.outcome, values(session, "typed")) == (Outcome.NOT_APPLIED, [])
+
+
 def test_a_value_or_a_column_makes_no_doubt(session: Session) -> None:
     assert violation(session, "INSERT INTO t VALUES ('guarded'), ('guarded')").outcome is Outcome.NOT_APPLIED
     session.run("DROP TRIGGER guard")

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from dqshell.driver.sessions.further_rows import MeasuredDelete
 from dqshell.output.recent import RecentStatement
 from dqshell.repl.console import footer
 from dqshell.sqltext.statement import Statement
@@ -62,3 +63,17 @@ def test_a_rollback_that_no_node_has_got_names_none() -> None:
     rollback = done("ROLLBACK")
     rollback.node = None
     assert footer(rollback, False, None) == "rolled back (12.3 ms)"
+
+
+def test_the_further_rows_of_a_delete_are_told() -> None:
+    statement = done("DELETE FROM t", changed=1)
+    statement.statement = delete = MeasuredDelete(statement.sql)
+    assert footer(statement, False, None) == "applied, 1 row changed (12.3 ms, h.invalid:1)"
+    delete.further_rows = 1200
+    effect = "applied, 1 row changed, and 1,200 more by foreign keys or triggers"
+    assert footer(statement, False, None, 100) == f"{effect} (12.3 ms, h.invalid:1)"
+    assert footer(statement, False, None, 80) == f"{effect}\n  (12.3 ms, h.invalid:1)"
+    delete.is_exact = False
+    assert footer(statement, True, None).startswith(
+        "1 row changed, and more by foreign keys or triggers, not committed"
+    )

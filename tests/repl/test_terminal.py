@@ -52,6 +52,10 @@ def test_a_session_from_the_first_statement_to_the_last(cluster: Sandbox, databa
             r"| 2 | a\x1b[31m |",
             "+---+-----------+",
         ]
+        terminal.run("CREATE TRIGGER last AFTER DELETE ON t BEGIN UPDATE t SET b = b; END;")
+        terminal.run("INSERT INTO t VALUES (3, NULL);")
+        deleted = terminal.run("DELETE FROM t WHERE a = 3;")
+        assert deleted[0].startswith("applied, 1 row changed, and 2 more by foreign keys or triggers")
         assert terminal.run("SELECT;") == ["error: incomplete input (code 1)", "  SELECT", "        ^"]
         assert terminal.run(".leader") == [leader]
         assert terminal.run(".mode csv") == []

@@ -164,6 +164,14 @@ def test_an_error_among_them_is_that_of_its_line(cluster: Sandbox, database: str
     assert rows(cluster, database, "SELECT count(*) FROM t") == [(200,)]
 
 
+def test_an_upsert_among_plain_inserts_is_checked_for_what_it_can_reach(cluster: Sandbox, database: str) -> None:
+    schema = """CREATE TABLE t(id PRIMARY KEY, name, more); CREATE TABLE flags(ok BOOLEAN);
+        CREATE TRIGGER copied AFTER UPDATE ON t BEGIN INSERT INTO flags VALUES (new.name); END;\n"""
+    upsert = "INSERT INTO t VALUES(1,'x',NULL) ON CONFLICT(id) DO UPDATE SET name = 'no';\n"
+    shell = run(cluster, database, f"{schema}BEGIN;\n{many(6)}{upsert}{many(6, 6)}COMMIT;\n")
+    assert "flags.ok is BOOLEAN" in shell.errors
+
+
 def test_the_last_statements_are_known(cluster: Sandbox, database: str) -> None:
     shell = run(cluster, database, f"{TABLES}BEGIN;\n{many(300)}COMMIT;\n")
     with Session(cluster.addresses, database) as session:

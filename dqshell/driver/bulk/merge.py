@@ -79,7 +79,9 @@ def _may_need_a_note(lookalike: Value) -> bool:
 
 
 class MergeStatement(InsertStatement):
-    """Carries out a Merge. The session's guards see an INSERT into the real table."""
+    """Carries out a Merge. The session's guards see an INSERT into the real table, and an UPDATE of it."""
+
+    updates = True
 
     def __init__(self, merge: Merge, meanwhile: Callable[[], bool] | None) -> None:
         head = f"INSERT INTO {merge.table}({','.join(merge.columns)}) VALUES"

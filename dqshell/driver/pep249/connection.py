@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from itertools import islice
-from operator import length_hint
 from os import getpid
 from threading import RLock
 from typing import Any
@@ -391,9 +390,8 @@ class Cursor:
         if self._rows is not None:
             # PEP 249 demands seven items for each column. As in sqlite3, only the name is given.
             self.description = tuple([(name, *[None] * 6) for name in result.columns or ()])
-            if statement.returning:  # one row for each that was changed
-                self._rows.receive()
-                self.rowcount = length_hint(self._rows.left)
+            if result.rows_affected is not None:  # after RETURNING
+                self.rowcount = result.rows_affected
         elif result.rows_affected is not None:
             self.rowcount, self.lastrowid = result.rows_affected, result.last_insert_id
         return self

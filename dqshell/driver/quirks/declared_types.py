@@ -13,7 +13,7 @@ name, and otherwise once a second.
 
 After a change, the whole schema is read again when a statement needs it (typed_columns.py). A dump would need that for
 each of its tables, which takes quadratic time. So a write to a table that this session has just created reads only the
-part of the schema that it can reach.
+part of the schema that it can reach (sqltext/side_effects.py).
 """
 
 from __future__ import annotations
@@ -22,32 +22,36 @@ import re
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
-from itertools import takewhile
+from itertools import islice, takewhile
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, LocalProtocolError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...sqltext.tokens import tokens
 from ...system import clock
 from ...system.log import Logger
+from ...wire.messages import QuerySql
 from ...wire.rows import Page, Rows, join_rows
 from ...wire.values import Params
 from ..node.connection import Connection, make_room
 from ..node.crashes import suspecting
 from ..node.exchange import Patience
 from ..node.wide_rows import LARGEST_PAGE_BYTES
+from .releases import OUR_NAME_PREFIX
 from .result_columns import MAX_COLUMNS, fill_a_page, long_names, may_list_long_names
-from .typed_columns import QUERIES_FOR_MAIN, TypedColumns
+from .typed_columns import GuardedTable, TypedColumns, queries_for
 
 if TYPE_CHECKING:
+    from ...sqltext.side_effects import RowChange, SideEffects
     from .value_triggers import ValueTriggers
 
 _log = Logger(__name__)
 
 SCHEMA_VERSION = "PRAGMA schema_version"
 
-FIRST_LOOK = (SCHEMA_VERSION, *QUERIES_FOR_MAIN)
+FIRST_LOOK = (SCHEMA_VERSION, *queries_for("main"))
 """What is asked on each new connection."""
 
 _NAMES = re.compile(rf"{STRING_RUN}|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
@@ -66,10 +70,13 @@ class DeclaredTypes:
 
     `reply_timeout` creates a timeout for our own queries. `unguarded`: do not check writes. `generation` grows whenever
     the schema may have changed, so that others who keep facts about it need no checks of their own.
+
+    `has_virtual_tables`: this connection has seen or created one.
     """
 
     def __init__(self, reply_timeout: Callable[[], Patience], unguarded: bool) -> None:
         self.generation = 0
+        self.has_virtual_tables = False
         self._reply_timeout = reply_timeout
         self.unguarded = unguarded
         self._triggers: ValueTriggers | None = None  # of this connection
@@ -86,7 +93,9 @@ class DeclaredTypes:
         self._version: object = None
         self._known_words: set[str] = set()  # of statements for which the version was checked
         self._whole: TypedColumns | None = None
-        self._parts: dict[str, TypedColumns] = {}  # by the table that is written to, while the whole is not read
+        self._part: TypedColumns | None = None  # the tables that writes have reached, while the whole is not read
+        self._side_effects: SideEffects | None = None
+        self._written: dict[tuple[RowChange, ...], list[GuardedTable]] = {}  # see _tables_written
         self._result_names: dict[str, list[str] | None] = {}  # by query; None if it is sent as it is
         self._returning: dict[str, tuple[str, list[str]]] = {}  # see _rewrite_returning
 
@@ -94,7 +103,7 @@ class DeclaredTypes:
         """Read the schema on a new connection, if a database is open there. If that fails, the next statement tries
         again."""
         self._triggers = None
-        self._may_be_undone = False
+        self._may_be_undone = self.has_virtual_tables = False
         self._forget()
         if is_open:
             try:
@@ -113,6 +122,15 @@ class DeclaredTypes:
         if self._version is None:
             self._check_version(connection, self._reply_timeout())
         return self._whole_schema(connection).schemas
+
+    @property
+    def may_have_side_effects(self) -> bool:
+        """False if it is known that there is no trigger, and no foreign key with an action."""
+        return self._whole is None or self._whole.has_side_effects
+
+    def is_view(self, name: str) -> bool:
+        """Whether this is the name of a view. Ask only after `prepare` of a query, or of a write with RETURNING."""
+        return self._whole is not None and fold(name) in self._whole.wide.views
 
     def prepare(
         self, connection: Connection, statement: Statement, behind: Sequence[str], is_open: bool
@@ -139,6 +157,11 @@ class DeclaredTypes:
         if statement.reads or statement.returning:
             self._make_room(connection, [statement.sql, *behind])
         return behind
+
+    def prepare_update(self, connection: Connection, insert: Statement, is_open: bool) -> None:
+        """After `prepare`: the work that this INSERT stands for may also update its table. Raises DatabaseError."""
+        assert insert.target is not None
+        self._prepare_write(connection, Statement(f"UPDATE {insert.target.sql}"), is_open)
 
     def _make_room(self, connection: Connection, queries: Sequence[str]) -> None:
         """The connection would do it, too. But it knows no tables, and a failure now leaves the statement unsent."""
@@ -234,6 +257,8 @@ class DeclaredTypes:
             return
         self._check_if_due(connection, statement.sql)
         typed = self._whole_schema(connection)
+        if typed.guarded and typed.has_side_effects:
+            self._side_effects_in(connection, typed)
         if self._triggers is not None:
             self._triggers.before_transaction(connection, typed, self._reply_timeout())
 
@@ -245,10 +270,10 @@ class DeclaredTypes:
             self._check_if_due(connection, statement.sql[:_MAX_SEARCHED_CHARACTERS], is_risky=statement.returning)
         if statement.returning:
             self._rewrite_returning(connection, statement)
-        if self._whole is not None and self._whole.are_none:
+        if self._whole is not None and not self._whole.guarded:
             return
         if not self.unguarded:
-            self._guard(connection, self._table_of(statement), is_open)
+            self._guard(connection, statement, is_open)
 
     def _table_of(self, statement: Statement) -> str:
         """The folded name of the table that a write changes.
@@ -267,9 +292,13 @@ class DeclaredTypes:
             self._recent_writes.appendleft((statement.sql[: target.end] + after_name[0], table))
         return table
 
-    def _guard(self, connection: Connection, table: str, is_open: bool) -> None:
+    def _guard(self, connection: Connection, statement: Statement, is_open: bool) -> None:
+        table = self._table_of(statement)
         typed = self._schema_for_write(connection, table)
-        written = typed.written_with(table)
+        if self.may_have_side_effects:
+            written = self._tables_written(connection, typed, statement, table)
+        else:
+            written = [typed.guarded[table]] if table in typed.guarded and statement.verb != "DELETE" else []
         if not written:
             return
         if self._triggers is None:
@@ -277,6 +306,21 @@ class DeclaredTypes:
 
             self._triggers = ValueTriggers(typed.has_temporary_schema)
         self._triggers.before_write(connection, written, is_open, self._reply_timeout())
+
+    def _tables_written(
+        self, connection: Connection, typed: TypedColumns, statement: Statement, table: str
+    ) -> list[GuardedTable]:
+        """The guarded tables that a write to `table` can reach, also through views, triggers and foreign keys."""
+        from ...sqltext.side_effects import direct_changes
+
+        changes = direct_changes(statement, table)
+        if changes not in self._written:
+            ask = partial(self._ask, connection)
+            reached = self._side_effects_in(connection, typed).reached_by(changes, ask)
+            if typed is not self._whole:
+                typed.read_tables(ask, {change.table for change in reached})
+            self._written[changes] = typed.written_by(reached)
+        return self._written[changes]
 
     def _rewrite_returning(self, connection: Connection, statement: Statement) -> None:
         """Note the SQL that replaces the statement, and the names of its result if that SQL has others."""
@@ -323,6 +367,7 @@ class DeclaredTypes:
             self._triggers.before_change(connection, statement, is_open, self._reply_timeout())
         if statement.verb == "CREATE" and statement.target is not None:
             self._created.add(fold(statement.target.name))
+            self.has_virtual_tables |= "VIRTUAL" in islice(tokens(statement.sql), 2)
         self._forget()
         self._may_be_undone = is_open
 
@@ -371,8 +416,11 @@ class DeclaredTypes:
     def _read_whole(self, connection: Connection, schemas: Sequence[str]) -> TypedColumns:
         _log.debug("reading the schema, to find the columns whose values the server converts")
         typed = TypedColumns(schemas)
+        connection.foresee(*[(QuerySql(0, sql), 0) for schema in schemas for sql in queries_for(schema)])
         typed.read_all(partial(self._ask, connection))
         self._whole = typed
+        self._written.clear()
+        self.has_virtual_tables |= typed.has_virtual_tables
         self._created.clear()
         if self._triggers is not None:
             self._triggers.distrust()
@@ -381,11 +429,21 @@ class DeclaredTypes:
     def _schema_for_write(self, connection: Connection, table: str) -> TypedColumns:
         if self._whole is not None or table not in self._created:
             return self._whole_schema(connection)
-        if table not in self._parts:
-            part = TypedColumns(self._schemas(connection))
-            part.read_for_write(partial(self._ask, connection), table)
-            self._parts[table] = part
-        return self._parts[table]
+        if self._part is None:
+            self._part = TypedColumns(self._schemas(connection))
+        return self._part
+
+    def _side_effects_in(self, connection: Connection, typed: TypedColumns) -> SideEffects:
+        """Those of the whole schema are read at once. Those of a part are read table by table, when they are needed."""
+        if self._side_effects is None:
+            from ...sqltext.side_effects import SideEffects
+
+            # Triggers in an attached database cannot write to main.
+            self._side_effects = SideEffects([one for one in typed.schemas if one in ("main", "temp")], OUR_NAME_PREFIX)
+        if typed is self._whole and not self._side_effects.is_complete:
+            _log.debug("reading the triggers and foreign keys, to find the tables that a write can reach")
+            self._side_effects.read_all(partial(self._ask, connection))
+        return self._side_effects
 
     def _schemas(self, connection: Connection) -> list[str]:
         return [str(name) for (name,) in self._ask(connection, "SELECT name FROM pragma_database_list")]

@@ -2,17 +2,29 @@
 
 Normally nothing does. But under FAIL (INSERT OR FAIL, ON CONFLICT FAIL, RAISE(FAIL)), the rows that were changed before
 the failure stay changed, as SQLite documents (lang_conflict.html). The server's error does not say so. On the same
-connection, changes() counts these rows, and returns 0 if there are none (measured on libdqlite 1.11.1 and 1.18.1). It
-does not count what triggers did before the first row.
+connection, changes() counts these rows, and returns 0 if there are none.
+
+A row is counted before its AFTER triggers and the actions of its foreign keys run. So if changes() is 0, something can
+stay only if both of these hold:
+
+1. Something was written before the first row: by a BEFORE or INSTEAD OF trigger of the target, or by REPLACE, which
+   first deletes the rows that are in the way.
+2. This very error may have been raised under FAIL, by something that the statement can reach.
+
+Then the outcome is unknown. For example, a trigger that only guards its table with RAISE(FAIL) leaves no doubt. One
+that writes to a log first does, but only if the error has the message of that RAISE.
 """
 
 from __future__ import annotations
 
-from ...errors import DatabaseError, Effect, ProgrammingError
-from ...sqltext.quoting import fold
+from collections.abc import Iterator
+
+from ...errors import DatabaseError, Effect, IntegrityError, ProgrammingError
+from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
 from ...system.log import Logger
+from ...wire.rows import Page
 from ...wording import counted, plural
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
@@ -26,24 +38,41 @@ _ALL_OBJECTS = (
 _EFFECTS_QUERY = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type = 'trigger'),
     EXISTS (SELECT 1 FROM {objects} WHERE instr(upper(sql), 'FAIL'))"""
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
+_SQLITE_CONSTRAINT_DATATYPE = 3091  # a value of the wrong type for a STRICT table, to which no conflict clause applies
+_SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
+
+
+def may_be_under_fail(error: DatabaseError) -> bool:
+    """Whether the error is of a kind that FAIL applies to. After any other, none of the rows must be committed."""
+    never = (_SQLITE_CONSTRAINT_FOREIGNKEY, _SQLITE_CONSTRAINT_DATATYPE)
+    return isinstance(error, IntegrityError) and error.code not in never
 
 
 def with_remains(
-    error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool, has_temporary: bool
+    error: DatabaseError,
+    statement: Statement,
+    connection: Connection,
+    in_transaction: bool,
+    has_temporary: bool,
+    counted_before: int | None = None,
 ) -> DatabaseError:
     """The error with what remains of `statement`, which must be the last one that was run on the connection.
 
     Temporary objects are read only if the connection `has_temporary` ones. Otherwise that would create their schema,
     after which a transaction cannot set temp_store, as CREATE TEMP needs on old servers.
+
+    `counted_before`: what changes() returned right after the statement, if a COMMIT may have overwritten it since.
     """
-    if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
+    if not may_be_under_fail(error):
         return error
     _log.debug("asking what remains of the statement that failed with code %s", error.code)
     objects = _ALL_OBJECTS if has_temporary else "sqlite_schema"
     try:
         changed, has_triggers, mentions_fail = connection.query(_EFFECTS_QUERY.format(objects=objects)).fetchall()[0]
-        needs_schema = has_triggers and (mentions_fail or statement.mentions("fail"))
-        is_in_doubt = needs_schema and _may_have_run_triggers_under_fail(statement, connection, has_temporary)
+        if counted_before is not None:
+            changed = counted_before
+        needs_schema = not changed and has_triggers and (mentions_fail or statement.mentions("fail"))
+        is_in_doubt = needs_schema and _may_keep_uncounted_writes(error, statement, connection, has_temporary)
     except DatabaseError as failure:
         error = error.amended(detail=f"then {failure.message}")
         # A lost transaction leaves nothing.
@@ -80,25 +109,45 @@ def is_open(connection: Connection) -> bool:
     return False
 
 
-def _may_have_run_triggers_under_fail(statement: Statement, connection: Connection, has_temporary: bool) -> bool:
-    """Whether triggers that contain FAIL, or run under it, may have been involved."""
-    from ...sqltext.definition import conflict_actions
-    from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
+def _may_keep_uncounted_writes(
+    error: DatabaseError, statement: Statement, connection: Connection, has_temporary: bool
+) -> bool:
+    """Whether something may stay although changes() is 0. This is the rule at the top of this file."""
+    from ...sqltext.side_effects import RowChange, SideEffects, direct_changes
 
-    schemas = MAIN_AND_TEMP if has_temporary else "main"
-    schema = SchemaReader(lambda sql, params: connection.query(sql, params).fetchall(), schemas)
-    objects = schema.objects("table", "trigger", mentioning=("TRIGGER", "FAIL", "REFERENCES", "REPLACE"))
-    triggers = [entry for entry in objects if entry.kind == "trigger" and not entry.name.startswith(OUR_NAME_PREFIX)]
-    tables = [entry.definition for entry in objects if entry.kind == "table"]
-    own_actions = conflict_actions(statement.sql)
-    table_actions = {action for table in tables for action in table.conflict_actions}
-    trigger_actions = {action for trigger in triggers for action in trigger.definition.conflict_actions}
-    if "FAIL" not in own_actions | table_actions | trigger_actions:
-        return False
-    target = statement.target
-    if target is None or any(fold(trigger.table) == fold(target.name) for trigger in triggers):
+    def ask(sql: str) -> Page:
+        return connection.query(sql).fetchall()
+
+    if statement.target is None:
         return True
-    # A foreign key action may run the triggers of any table. It needs a row that is deleted or updated, also by an
-    # upsert or by REPLACE.
-    overwrites = "REPLACE" in own_actions | table_actions or not {"UPDATE", "DELETE"}.isdisjoint(tokens(statement.sql))
-    return overwrites and any(table.has_foreign_keys for table in tables)
+    effects = SideEffects(["main", "temp"] if has_temporary else ["main"], OUR_NAME_PREFIX)
+    effects.read_all(ask)
+    table = fold(statement.target.name)
+    direct = direct_changes(statement, table)
+    early_triggers = [one for change in direct for one in effects.triggers_of(change, ask) if not one.is_after]
+    if any(not step.reads for trigger in early_triggers for step in trigger.steps):
+        reached = effects.reached_by(direct, ask)
+    elif any(effects.may_replace(change, ask) for change in direct):
+        # The BEFORE triggers run before anything is deleted, so their failures leave nothing.
+        reached = effects.reached_by([RowChange(table, "DELETE", replaces=True)], ask)
+    else:
+        return False
+
+    triggers = {trigger for change in reached for trigger in effects.triggers_of(change, ask)}
+    if error.code == _SQLITE_CONSTRAINT_TRIGGER:
+        texts = [text for trigger in triggers for text in (trigger.condition, *(step.sql for step in trigger.steps))]
+        return any(message in error.reason for text in texts for message in _messages_under_fail(text))
+    statements = [statement, *(step for trigger in triggers for step in trigger.steps)]
+    actions = {one.target.on_conflict for one in statements if one.target is not None}
+    actions.update(*(effects.conflict_actions_of(change.table, ask) for change in reached))
+    return "FAIL" in actions
+
+
+def _messages_under_fail(sql: str) -> Iterator[str]:
+    """The message of each RAISE(FAIL, ...). It is "" if an expression computes it."""
+    words = list(tokens(sql))
+    for place in range(len(words)):
+        if words[place : place + 4] == ["RAISE", "(", "FAIL", ","]:
+            message, after = words[place + 4 : place + 6]
+            is_plain = message.startswith("'") and message.isprintable() and after == ")"
+            yield unquoted(message) if is_plain else ""

@@ -5,8 +5,9 @@ declared_types.py explains why they need care, and decides when to look.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import pairwise
+from typing import TYPE_CHECKING
 
 from ...errors import ProgrammingError
 from ...sqltext.quoting import fold, folded_name, quoted, text_literal
@@ -15,39 +16,41 @@ from ...wire.rows import Page
 from .releases import OUR_NAME_PREFIX
 from .wide_tables import WideTables, views_and_wide_tables
 
+if TYPE_CHECKING:
+    from ...sqltext.side_effects import RowChange
+
 Ask = Callable[[str], Page]
 """Runs a query, and returns all its rows. Raises DatabaseError."""
 
 Column = tuple[str, str, bool]
 """The name of a typed column, its declared type in capitals, and whether it is generated."""
 
-_MAIN_OBJECTS = "main.sqlite_master"
-_ALL_OBJECTS = "(SELECT * FROM main.sqlite_master UNION ALL SELECT * FROM temp.sqlite_master)"
-
-# Whether one of the `triggers` may write to the table `s`. It errs towards yes, which only costs a needless guard. SQL
-# may double a quote in a name, so a name with a quote is not searched.
-_IS_REACHED = """(triggers.sql IS NOT NULL AND (instr(triggers.sql, upper(s.name)) OR s.name GLOB '*["''`]*'))"""
 _IS_STORED = "s.rootpage > 0"  # and not virtual
 
 
-def _columns_query(schema: str, objects: str, condition: str = "1") -> str:
-    """A query for the typed columns of those tables `s` that meet a condition. `objects`: where the triggers are."""
-    triggers = (
-        f"SELECT group_concat(upper(sql)) AS sql FROM {objects} "
-        f"WHERE type = 'trigger' AND name NOT GLOB '{OUR_NAME_PREFIX}*'"
-    )
+def _columns_query(schema: str, condition: str = "1") -> str:
+    """A query for the typed columns of those tables `s` that meet a condition."""
     # Searching the SQL of the tables first is much faster than looking at every column. LIKE would depend on PRAGMA
     # case_sensitive_like.
-    return f"""SELECT s.name, c.name, upper(c.type), c.hidden > 1, {_IS_STORED}, {_IS_REACHED}
-        FROM ({triggers}) AS triggers CROSS JOIN {quoted(schema)}.sqlite_master AS s,
-            pragma_table_xinfo(s.name, {text_literal(schema)}) AS c
+    return f"""SELECT s.name, c.name, upper(c.type), c.hidden > 1, {_IS_STORED}
+        FROM {quoted(schema)}.sqlite_master AS s, pragma_table_xinfo(s.name, {text_literal(schema)}) AS c
         WHERE {condition} AND s.type = 'table'
         AND (instr(upper(s.sql), 'DATE') OR instr(upper(s.sql), 'TIMESTAMP') OR instr(upper(s.sql), 'BOOLEAN'))
         AND upper(c.type) IN ('DATETIME', 'DATE', 'TIMESTAMP', 'BOOLEAN')"""
 
 
-QUERIES_FOR_MAIN = (_columns_query("main", _MAIN_OBJECTS), views_and_wide_tables("main"))
-"""What `TypedColumns.read_all` asks on a connection that has only the schema main."""
+def _features_query(schema: str) -> str:
+    """A query for two facts: whether there is a virtual table, and whether a write may reach other tables."""
+    objects = f"SELECT 1 FROM {quoted(schema)}.sqlite_master"
+    has_action = "instr(upper(sql), 'REFERENCES') AND (instr(upper(sql), 'CASCADE') OR instr(upper(sql), 'SET'))"
+    is_trigger = f"type = 'trigger' AND name NOT GLOB '{OUR_NAME_PREFIX}*'"
+    return f"""SELECT EXISTS ({objects} WHERE type = 'table' AND NOT ifnull(rootpage, 0)),
+        EXISTS ({objects} WHERE {is_trigger} OR type = 'table' AND {has_action})"""
+
+
+def queries_for(schema: str) -> tuple[str, str, str]:
+    """What `TypedColumns.read_all` asks about one schema."""
+    return _features_query(schema), views_and_wide_tables(schema), _columns_query(schema)
 
 
 class TypedColumns:
@@ -55,13 +58,17 @@ class TypedColumns:
 
     `guarded` has the tables whose writes must be checked, by their folded names: the stored tables of main. No other
     client can read temporary tables, and virtual ones cannot have triggers.
+
+    `read_all` also finds out `has_virtual_tables`, and `has_side_effects`: whether there may be a trigger, or a foreign
+    key with an action.
     """
 
     def __init__(self, schemas: Sequence[str]) -> None:
         self.guarded: dict[str, GuardedTable] = {}
         self.schemas = schemas
-        self._reached: set[str] = set()  # guarded tables that a trigger may write to
+        self.has_virtual_tables = self.has_side_effects = False
         self._columns: dict[str, set[str]] = {}  # folded names, by table
+        self._tables_read: set[str] = set()  # by `read_tables`
         self.wide = WideTables(schemas)  # they come with the views, which saves a request
 
     @property
@@ -72,44 +79,45 @@ class TypedColumns:
     def has_temporary_schema(self) -> bool:
         return "temp" in self.schemas
 
-    @property
-    def _objects(self) -> str:
-        # A query of the temporary schema would create it.
-        return _ALL_OBJECTS if self.has_temporary_schema else _MAIN_OBJECTS
-
     def read_all(self, ask: Ask) -> None:
         for schema in self.schemas:
-            try:
-                rows = ask(_columns_query(schema, self._objects))
-            except ProgrammingError:  # the server does not support some virtual table
-                rows = ask(_columns_query(schema, self._objects, _IS_STORED))
-            self._add(rows, schema)
-        for schema in self.schemas:
-            for name, is_view, has_long_names in ask(views_and_wide_tables(schema)):
+            features, views, columns = queries_for(schema)
+            [(has_virtual_tables, has_side_effects)] = ask(features)
+            self.has_virtual_tables |= bool(has_virtual_tables)
+            self.has_side_effects |= bool(has_side_effects)
+            for name, is_view, has_long_names in ask(views):
                 self.wide.add(fold(str(name)), bool(is_view), bool(has_long_names))
+            try:
+                rows = ask(columns)
+            except ProgrammingError:  # the server does not support some virtual table
+                rows = ask(_columns_query(schema, _IS_STORED))
+            self._add(rows, schema)
 
-    def read_for_write(self, ask: Ask, table: str) -> None:
-        """Read only what `written_with` needs for this table."""
-        condition = f"(s.name = {text_literal(table)} COLLATE NOCASE OR {_IS_REACHED}) AND {_IS_STORED}"
-        self._add(ask(_columns_query("main", self._objects, condition)), "main")
+    def read_tables(self, ask: Ask, tables: Collection[str]) -> None:
+        """Read only the tables with these folded names, instead of `read_all`."""
+        if unread := set(tables) - self._tables_read:
+            names = ", ".join(map(text_literal, sorted(unread)))
+            self._add(ask(_columns_query("main", f"s.name COLLATE NOCASE IN ({names}) AND {_IS_STORED}")), "main")
+            self._tables_read |= unread
 
     def _add(self, rows: Page, schema: str) -> None:
-        for name, column, kind, is_generated, is_stored, is_reached in rows:
+        for name, column, kind, is_generated, is_stored in rows:
             table = fold(str(name))
             self._columns.setdefault(table, set()).add(fold(str(column)))
-            if schema != "main" or not is_stored:
-                continue
-            guarded = self.guarded.setdefault(table, GuardedTable(str(name), bool(is_reached)))
-            guarded.columns.append((str(column), str(kind), bool(is_generated)))
-            if is_reached:
-                self._reached.add(table)
+            if schema == "main" and is_stored:
+                guarded = self.guarded.setdefault(table, GuardedTable(str(name)))
+                guarded.columns.append((str(column), str(kind), bool(is_generated)))
 
-    def written_with(self, table: str) -> list[GuardedTable]:
-        """The guarded tables that may change with a write to `table`, which is folded: itself, and through triggers."""
-        names = self._reached
-        if table in self.guarded:
-            names = names | {table}
-        return [self.guarded[name] for name in names]
+    def written_by(self, changes: Iterable[RowChange]) -> list[GuardedTable]:
+        """The guarded tables in which one of these changes may put a new value into a typed column."""
+        tables = set()
+        for change in changes:
+            table = self.guarded.get(change.table)
+            if table is None or change.event == "DELETE":
+                continue
+            if not change.column or change.column in self._columns[change.table] or table.has_generated_columns:
+                tables.add(change.table)
+        return [self.guarded[name] for name in sorted(tables)]
 
     def may_be_in(self, table: str) -> bool:
         """Whether the table or view with this folded name may have a typed column."""
@@ -131,8 +139,12 @@ class TypedColumns:
 class GuardedTable:
     """A table with typed columns, whose writes must be checked."""
 
-    def __init__(self, name: str, is_reached: bool) -> None:
+    def __init__(self, name: str) -> None:
         self.name = name  # as the schema spells it
-        self.is_reached = is_reached  # whether a trigger may write to it
         self.folded_name = fold(name)
         self.columns: list[Column] = []
+
+    @property
+    def has_generated_columns(self) -> bool:
+        """Whether a typed column is generated, so that it may change with any other column."""
+        return any(is_generated for _, _, is_generated in self.columns)

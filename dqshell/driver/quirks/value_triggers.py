@@ -1,7 +1,7 @@
 """Refuse values that would crash a server when a client reads them (see declared_types.py), with temporary triggers.
 
 The triggers belong to the connection, and check everything that is written through it: literals, parameters, INSERT ...
-SELECT, other triggers. Creating one takes 0.1 ms, so a table gets them only when it is about to be written to.
+SELECT, other triggers. Creating one takes 0.1 ms, so a table gets them only when a statement may write to it.
 
 We are not told whether a transaction was committed or rolled back. So triggers that were created inside one count as
 gone after its end, and are created again before the next transaction, where they last.
@@ -97,10 +97,9 @@ class ValueTriggers:
 
         SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
         """
-        tables = {name for name, table in self._checked.items() if not table.is_reached}
-        if len(tables) > _MAX_TABLES_WITH_TRIGGERS:
-            for name in tables:
-                del self._checked[name]
+        if len(self._checked) > _MAX_TABLES_WITH_TRIGGERS:
+            tables = set(self._checked)
+            self._checked.clear()
             self._in_transaction -= tables
             _drop(connection, tables, is_open, reply_timeout)
 
@@ -188,9 +187,9 @@ def _create_statements(table: GuardedTable) -> list[str]:
         on_insert.append(f"WHEN {is_harmful} {refuse}")
         # Lets UPDATE repair a row that already has such a value.
         on_update.append(f"WHEN {is_harmful} AND {new} IS NOT OLD.{quoted(column)} {refuse}")
-    # Do not slow down an UPDATE of other columns. Generated columns may change with any of them.
+    # Do not slow down an UPDATE of other columns.
     update = "UPDATE"
-    if not any(is_generated for _, _, is_generated in table.columns):
+    if not table.has_generated_columns:
         update += " OF " + ", ".join(quoted(column) for column, _, _ in table.columns)
     on_table = f"ON main.{quoted(table.name)}"
     return [

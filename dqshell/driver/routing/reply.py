@@ -128,7 +128,16 @@ class Result:
     rows. `pages` can be iterated once. The result is complete if that ends without an exception.
     """
 
-    __slots__ = ("_close", "_rows", "columns", "last_insert_id", "node", "pages", "rows_affected")
+    __slots__ = (
+        "_close",
+        "_is_count_overwritten",
+        "_rows",
+        "columns",
+        "last_insert_id",
+        "node",
+        "pages",
+        "rows_affected",
+    )
 
     def __init__(self, node: str | None) -> None:
         self.node = node
@@ -138,6 +147,7 @@ class Result:
         self.last_insert_id: int | None = None
         self._close: Callable[[], None] | None = None
         self._rows: Rows | None = None
+        self._is_count_overwritten = False  # whether changes() on the server differs from `rows_affected` by now
 
     @classmethod
     def of_value(cls, node: str | None, column: str, value: Value) -> Result:

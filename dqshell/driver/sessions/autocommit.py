@@ -6,6 +6,9 @@ and COMMIT in one request. If it fails, another COMMIT keeps the rows that stay.
 
 These, and CREATE, DROP, ALTER, REINDEX: their size is checked before their COMMIT (see large_commits.py).
 
+A virtual table, such as a full-text index, writes to tables of its own during the COMMIT. That overwrites changes(),
+which the server reports only at the end of a request. So if there is such a table, the COMMIT gets its own request.
+
 PRAGMA delete_database, on servers from 1.18.3 on: ROLLBACK does not undo it, and the server crashes if the connection
 ends before the COMMIT. So we send it in one request, too, and never inside the user's own transaction.
 """
@@ -18,6 +21,7 @@ from ...errors import DatabaseError, IntegrityError, NotSupportedError, Programm
 from ...sqltext.statement import ROLLBACK, Statement
 from ...system.log import Logger
 from ..node.connection import Connection, Unsent
+from ..quirks.partial_effects import may_be_under_fail
 from ..routing.reply import Result
 
 _log = Logger(__name__)
@@ -29,18 +33,23 @@ _BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer foreve
 _END = "\n; COMMIT"
 
 
-def in_own_transaction(connection: Connection, statement: Statement, send: Send, commit: Callable[[], None]) -> Result:
-    """Run a change of rows or of the schema in its own transaction, with the same result as without one."""
+def in_own_transaction(
+    connection: Connection, statement: Statement, send: Send, commit: Callable[[], None], commits_apart: bool
+) -> Result:
+    """Run a change of rows or of the schema in its own transaction, with the same result as without one.
+
+    `commits_apart`: the COMMIT must not be in the request of the statement.
+    """
     _log.debug("wrapping the %s in BEGIN IMMEDIATE and COMMIT, which this server needs", statement.verb)
     try:
-        if statement.changes_rows and not statement.yields_rows:
+        if statement.changes_rows and not (statement.yields_rows or commits_apart):
             return send(f"{_BEGIN}; ", then_commit=True)
         if statement.yields_rows:
             with Unsent(connection):
                 connection.exec(_BEGIN)
             result = send()  # reads all rows
         else:
-            result = send(f"{_BEGIN}; ")  # SQLite would store anything behind it as a part of an index's SQL
+            result = send(f"{_BEGIN}; ")  # SQLite would also store anything behind it as a part of an index's SQL
         commit()
         return result
     except DatabaseError as error:
@@ -58,7 +67,7 @@ def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None
     Raises DatabaseError if it is unknown how the transaction has ended.
     """
     try:
-        if isinstance(error, IntegrityError):
+        if may_be_under_fail(error):
             _log.debug("committing after a failed constraint, to keep the rows that stay under FAIL")
             try:
                 commit()

@@ -18,6 +18,7 @@ class BulkWork:
     """
 
     requests = 1  # into which it is divided
+    updates = False  # whether it may also update rows of the table into which its statement inserts
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Do the work, with a new timeout for each answer. Raises as Connection.exec does."""

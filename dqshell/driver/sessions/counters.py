@@ -8,7 +8,8 @@ interrupt, and when a result is given up. The counters are 0 there, and a script
     changes()             changed rows with its last write    the next INSERT, UPDATE or DELETE
     total_changes()       run any INSERT, UPDATE or DELETE    `forget`, which accepts the count of the new connection
 
-Two things of our own disturb the counters on a connection that lives: commit tokens, and a batch that is run again.
+Three things of our own disturb the counters on a connection that lives: commit tokens, a batch that is run again, and
+the COMMIT that we add to a statement, in which a virtual table may write (see autocommit.py).
 """
 
 from __future__ import annotations
@@ -19,7 +20,14 @@ from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...errors import Error, IntegrityError, Outcome, Refused
-from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
+from ...sqltext.counters import (
+    CHANGES,
+    COUNTERS,
+    LAST_INSERT_ROWID,
+    TOTAL_CHANGES,
+    counters_called,
+    name_of_plain_count,
+)
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
 from ...system.log import Logger
 from ...wire.rows import Page
@@ -39,6 +47,7 @@ _INSERTS = ("INSERT", "REPLACE")
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
 _BY_TOKEN = "it also counts the commit tokens of exactly_once"
+_BY_VIRTUAL_TABLE = "it counts the internal rows that a virtual table, such as a full-text index, wrote at the commit"
 _BY_BATCH = "it includes statements that were rolled back and run again, to find the one that failed"
 
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787
@@ -95,6 +104,13 @@ class Counters:
         self._running = statement
         return behind
 
+    def _own_answer(self, connection: Connection, statement: Statement) -> Result | None:
+        """The result of a plain SELECT changes(), if a virtual table has overwritten the value that we know."""
+        if self._disturbed.get(CHANGES) != _BY_VIRTUAL_TABLE:
+            return None
+        column = name_of_plain_count(statement.sql)
+        return Result.of_value(connection.address, column, self._last_changes) if column else None
+
     def before_token(self, statement: Statement) -> None:
         """exactly_once writes one row before this statement, which the counters count. Raises Refused."""
         if statement.control in (BEGIN, SAVEPOINT) and TOTAL_CHANGES in self._disturbed:
@@ -112,6 +128,8 @@ class Counters:
         elif statement.changes_rows:
             self._count(result.rows_affected)
             self._note_rowid(statement, result)
+            if result._is_count_overwritten:
+                self._disturbed[CHANGES] = _BY_VIRTUAL_TABLE
 
     def _note_rowid(self, statement: Statement, result: Result) -> None:
         inserts = statement.verb in _INSERTS

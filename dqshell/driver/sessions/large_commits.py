@@ -196,9 +196,9 @@ class LargeCommits:
 
     # The commit.
 
-    def commit_open(self, connection: Connection) -> None:
+    def commit_open(self, connection: Connection) -> Result:
         """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
-        self.commit(connection, "", COMMIT, (), None, ReplyTimeout(self._link, moment=COMMIT_GRACE_SECONDS))
+        return self.commit(connection, "", COMMIT, (), None, ReplyTimeout(self._link, moment=COMMIT_GRACE_SECONDS))
 
     def commit(
         self,

@@ -45,6 +45,7 @@ from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
 from .bulk_work import BulkWork
 from .creation import Creation
+from .further_rows import MeasuredDelete
 from .large_commits import REWRITING
 from .state import State
 
@@ -79,6 +80,7 @@ class Sender:
     phase           how far the present attempt has come
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
     unread_rows     the result of a query that has succeeded, if not all of its rows have arrived yet
+    kept_rows       how many rows it had changed when it failed, if our COMMIT may have overwritten that count since
     """
 
     def __init__(
@@ -96,6 +98,7 @@ class Sender:
         self.phase = Phase.UNSENT
         self.was_sent_ahead = False
         self.unread_rows: Rows | None = None
+        self.kept_rows: int | None = None
         self.had_changes = state.transaction.has_changes
         self._state = state
         self._keeper = keeper
@@ -112,6 +115,7 @@ class Sender:
         self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
         self.begun = clock.monotonic()
+        self._result: Result | None = None  # once the statement itself has succeeded in the present attempt
         self._notice = ""  # for after the statement has succeeded
 
     @property
@@ -217,6 +221,10 @@ class Sender:
             connection.exec("PRAGMA temp_store=MEMORY")
         is_open = state.transaction.is_open
         self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
+        if isinstance(params, BulkWork) and params.updates:
+            state.declared.prepare_update(connection, statement, is_open)
+        if (answer := state.counters._own_answer(connection, statement)) is not None:
+            return answer
         self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params
@@ -240,7 +248,8 @@ class Sender:
         # The COMMIT of a transaction that has written nothing leaves nothing in doubt.
         leaves_doubt = would_commit and (not transaction.is_open or transaction.may_have_written)
         send = partial(self._send, connection, params, Phase.COMMITTING if leaves_doubt else Phase.HARMLESS)
-        commit = partial(state.commits.commit_open, connection)
+        commit = partial(self._commit, connection)
+        commits_apart = statement.changes_rows and state.declared.has_virtual_tables
         if statement.deletes_database:
             result = delete_database(connection, send)
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
@@ -249,12 +258,13 @@ class Sender:
             state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            result = self.once.run(connection, statement, params, transaction, send, commit)
+            goes_alone = commits_apart or self._measured is not None
+            result = self.once.run(connection, statement, params, transaction, send, commit, goes_alone)
             if leaves_doubt:
                 self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
             return result
         if self._needs_own_transaction():
-            return in_own_transaction(connection, statement, send, commit)
+            return in_own_transaction(connection, statement, send, commit, commits_apart)
         if statement.verb == "VACUUM":
             return state.commits.vacuum(connection, send)
         try:
@@ -267,6 +277,31 @@ class Sender:
             if statement.yields_rows:
                 return Result.of_value(connection.address, name, value)
             return Result(connection.address)
+
+    def _commit(self, connection: Connection) -> None:
+        """Commit the transaction that we have begun for the statement, in a request of its own.
+
+        A virtual table may write then, which overwrites changes(). The answer to the COMMIT has the new value.
+        """
+        state = self._state
+        may_overwrite = self.statement.changes_rows and state.declared.has_virtual_tables
+        if may_overwrite and self._result is None:  # the statement has failed, and some rows may stay
+            with Unsent(connection):
+                [(changed,)] = connection.query("SELECT changes()", reply_timeout=ReplyTimeout(state.link)).fetchall()
+            self.kept_rows = int(str(changed))
+        if may_overwrite:
+            state.transaction.sent(self.statement, is_wrapped=True)  # we still have the write lock
+        answer = state.commits.commit_open(connection)
+        if may_overwrite and self._result is not None:
+            state.transaction.succeeded(self.statement)
+            self._result._is_count_overwritten = answer.rows_affected != self._result.rows_affected
+
+    @property
+    def _measured(self) -> MeasuredDelete | None:
+        """The statement, if the rows that it changes in other tables are to be counted."""
+        if isinstance(self.statement, MeasuredDelete) and self._state.declared.may_have_side_effects:
+            return self.statement
+        return None
 
     def _needs_own_transaction(self) -> bool:
         """Whether this server must not get the statement in autocommit mode. The reasons are in autocommit.py."""
@@ -295,8 +330,13 @@ class Sender:
         if statement.returning and not state.transaction.is_open:
             state.transaction.sent(statement, is_wrapped=True)  # we have the write lock already
             state.commits.begin_for_query(connection)
+        measured = self._measured
+        if measured is not None:
+            measured.before(connection, ReplyTimeout(state.link))
+        self._result = self.kept_rows = None
         self._enter(phase, connection)
-        is_wrapped = statement.returning or (self.once is not None and statement.writes and not before)
+        stays_open = statement.changes_rows and bool(before) and not then_commit
+        is_wrapped = statement.returning or stays_open or (self.once is not None and statement.writes and not before)
         state.transaction.sent(statement, is_wrapped)
         if statement.verb in REWRITING:
             state.commits.rewrites = True
@@ -311,6 +351,10 @@ class Sender:
             result = self._note_success(connection, answer)
         if statement.is_local and statement.pragma is not None:
             state.link.keep(statement, statement.pragma[0], state.transaction.is_open)
+        if measured is not None:
+            changed = result.rows_affected or 0
+            measured.after(connection, ReplyTimeout(state.link), changed, state.declared.has_virtual_tables)
+        self._result = result
         return result
 
     def _execute_first(
@@ -381,12 +425,16 @@ class Sender:
         state.has_read(is_confirmed, connection.last_used - limit.begun)
         result = Result(connection.address)
         result.columns = rows.columns
-        if rows.complete:
+        if not rows.complete:
+            state.rows = rows
+        if not statement.reads:  # a statement that may write is applied only when its last row has arrived
+            pages = list(rows)
+            result.pages = iter(pages)
+            if statement.returning and statement.target is not None:
+                # It returns one row for each that it has changed. SQLite does not count those of a view.
+                result.rows_affected = 0 if state.declared.is_view(statement.target.name) else sum(map(len, pages))
+        elif rows.complete:
             result.pages = iter(rows)
-            return result
-        state.rows = rows
-        if statement.reads:
+        else:
             self.unread_rows = rows
-        else:  # a statement that may write is applied only when its last row has arrived
-            result.pages = iter(list(rows))
         return result

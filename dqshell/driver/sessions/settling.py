@@ -80,8 +80,9 @@ class Settlement:
         # was rolled back, and so with the one that `once` puts around a single statement.
         may_stay = state.transaction.is_open if was_open else self._once is None
         if may_stay and isinstance(verdict, IntegrityError) and statement.changes_rows and not is_taken_back:
-            has_temporary = state.temporary.are_there
-            verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open, has_temporary)
+            verdict = partial_effects.with_remains(
+                verdict, statement, state.ready(), was_open, state.temporary.are_there, self._sender.kept_rows
+            )
             state.drop_if_closed(error)
         if not verdict.survives or isinstance(verdict, TimedOut):
             state.link.take_cause()  # the verdict tells it

@@ -82,8 +82,11 @@ class ExactlyOnce:
         transaction: Transaction,
         send: Send,
         commit: Callable[[], None],
+        goes_alone: bool,
     ) -> Result:
         """Send the statement, with the transaction and token that it needs.
+
+        `goes_alone`: it needs a request of its own, so that its rows can be counted.
 
         After an error nothing was applied, unless the transaction is `in_doubt`.
         """
@@ -93,7 +96,7 @@ class ExactlyOnce:
         if statement.control:
             return send()
         try:
-            return self._send_wrapped(connection, statement, params, send, commit)
+            return self._send_wrapped(connection, statement, params, send, commit, goes_alone)
         except Error as error:
             if self.in_doubt is None:
                 self._undo(connection)
@@ -102,14 +105,20 @@ class ExactlyOnce:
             raise
 
     def _send_wrapped(
-        self, connection: Connection, statement: Statement, params: Params, send: Send, commit: Callable[[], None]
+        self,
+        connection: Connection,
+        statement: Statement,
+        params: Params,
+        send: Send,
+        commit: Callable[[], None],
+        goes_alone: bool,
     ) -> Result:
         """Run the statement in its own transaction. The token comes first, so that changes() reports the statement.
 
         Use as few requests as possible. If one of several statements in a request fails, those after it are not run.
         Parameters belong to the first one.
         """
-        if not (statement.yields_rows or has_open_comment(statement.sql)):
+        if not (goes_alone or statement.yields_rows or has_open_comment(statement.sql)):
             try:
                 if not params:
                     return self._commit(statement, partial(send, f"{self._begin()}; ", then_commit=True))

@@ -1,0 +1,127 @@
+"""A write reports the number of rows that SQLite counts, also where our own statements would overwrite that count."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+
+from dqshell.driver import Session, connect
+from dqshell.driver.sessions.further_rows import MeasuredDelete
+from dqshell.errors import IntegrityError, Outcome, Refused
+from tests.cli.program import within
+
+FILL = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) INSERT INTO note SELECT i, i % 5, i FROM n"
+NOTES = [
+    "CREATE TABLE author(id INTEGER PRIMARY KEY)",
+    "CREATE TABLE note(id INTEGER PRIMARY KEY, author REFERENCES author ON DELETE CASCADE, body TEXT)",
+    "CREATE TABLE log(count)",
+    "INSERT INTO author VALUES (0), (1), (2), (3), (4), (5)",
+]
+INDEX = [
+    "CREATE VIRTUAL TABLE words USING fts5(body)",
+    "CREATE TRIGGER new AFTER INSERT ON note BEGIN INSERT INTO words(rowid, body) VALUES (NEW.id, NEW.body); END",
+    "CREATE TRIGGER gone AFTER DELETE ON note BEGIN DELETE FROM words WHERE rowid = OLD.id; END",
+]
+
+
+def make(cluster, database, *statements):
+    with Session(cluster.addresses, database, create=True) as session:
+        for sql in statements:
+            session.run(sql)
+
+
+@pytest.fixture(params=[False, True], ids=["plain", "exactly_once"])
+def session(request, cluster, database):
+    with Session(cluster.addresses, database, create=True, exactly_once=request.param) as session:
+        yield session
+
+
+@pytest.mark.parametrize("is_own", [False, True], ids=["found", "just created"])
+def test_a_full_text_index_does_not_change_the_count(cluster, session, is_own):
+    if is_own:
+        for sql in *NOTES, *INDEX:
+            session.run(sql)
+    else:
+        make(cluster, session.database, *NOTES, *INDEX)
+    assert session.run(FILL).rows_affected == 50
+    assert session.run("DELETE FROM note WHERE id > ?", [10]).rows_affected == 40
+    for sql, name in ("SELECT changes()", "changes()"), ("select Changes( ) as gone", "gone"):
+        result = session.run(sql)
+        assert (result.columns, result.fetchall()) == ([name], [(40,)])
+
+
+def test_another_use_of_changes_is_right_or_refused(cluster, database):
+    make(cluster, database, *NOTES, *INDEX, FILL)
+    with Session(cluster.addresses, database) as session:
+        session.run("DELETE FROM note WHERE id > 40")
+        try:
+            session.run("INSERT INTO log VALUES (changes())")
+        except Refused:  # the advice is to use a transaction
+            for sql in "BEGIN", "DELETE FROM note WHERE id > 30", "INSERT INTO log VALUES (changes())", "COMMIT":
+                session.run(sql)
+        session.run("INSERT INTO author VALUES (6), (7)")  # it does not reach the index
+        session.run("INSERT INTO log VALUES (changes())")
+        assert session.run("SELECT * FROM log").fetchall() == [(10,), (2,)]
+
+
+def test_the_rows_that_stay_under_fail_are_counted_before_the_commit(cluster, database):
+    make(cluster, database, *NOTES, *INDEX)
+    with Session(cluster.addresses, database) as session:
+        with pytest.raises(IntegrityError, match="3 rows were changed") as caught:
+            session.run("INSERT OR FAIL INTO note(id, body) VALUES (1, 'a'), (2, 'b'), (3, 'c'), (1, 'd')")
+        assert caught.value.outcome is Outcome.APPLIED
+        assert session.run("SELECT count(*) FROM words").fetchall() == [(3,)]
+
+
+def test_the_last_statement_of_a_batch_keeps_its_count(cluster, database):
+    make(cluster, database, *NOTES, *INDEX, FILL)
+    deletes = "".join(f"DELETE FROM note WHERE author = {author};\n" for author in range(5))
+    done = within("-s", cluster.addresses[0], database, stdin=f"BEGIN;\n{deletes}SELECT changes();\nCOMMIT;\n")
+    assert (done.code, done.stdout) == (0, "10\n")
+
+
+def test_without_a_virtual_table_a_write_is_one_request(cluster, database):
+    make(cluster, database, *NOTES, FILL)
+    with Session(cluster.addresses, database) as session:
+        costs = []
+        for number in range(5):  # the schema is checked now and then
+            session.connect()
+            connection = session._state.link.connection
+            requests = connection.requests
+            assert session.run("DELETE FROM author WHERE id = ?", [number]).rows_affected == 1
+            costs.append(connection.requests - requests)
+        assert min(costs) == 1
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_returning_is_counted(cluster, shell):
+    database = shell.interpreter.session.database
+    view = "CREATE VIEW v AS SELECT * FROM note", "CREATE TRIGGER v INSTEAD OF DELETE ON v BEGIN SELECT 1; END"
+    make(cluster, database, *NOTES, FILL, *view)
+    lines = shell.run(".changes on\nDELETE FROM note WHERE id > 47 RETURNING id;\nDELETE FROM log RETURNING 1;\n")
+    assert lines.splitlines()[3:] == ["changes: 3   total_changes: 3", "changes: 0   total_changes: 3"]
+    with closing(connect(cluster.addresses, database, autocommit=True)) as db:
+        assert db.execute("UPDATE note SET body = '' RETURNING zeroblob(1000)").rowcount == 47
+        cursor = db.execute("DELETE FROM v RETURNING 1")
+        assert (cursor.rowcount, len(cursor.fetchall())) == (0, 47)
+
+
+@pytest.mark.parametrize("begin", ["SELECT 1", "BEGIN"])
+@pytest.mark.parametrize(
+    ("index", "sql", "changed", "further"),
+    [
+        ([], "DELETE FROM author WHERE id < 2", 2, 20),
+        ([], "DELETE FROM author WHERE id = 5", 1, 0),
+        (INDEX, "DELETE FROM author WHERE id = 1", 1, "some"),
+        (INDEX, "DELETE FROM author WHERE id = 5", 1, 0),
+        (INDEX, "DELETE FROM words", 50, 0),
+    ],
+    ids=["cascade", "no children", "indexed children", "beside an index", "the index itself"],
+)
+def test_the_further_rows_of_a_delete_are_found(cluster, session, begin, index, sql, changed, further):
+    make(cluster, session.database, *NOTES, *index, FILL)
+    session.run(begin)
+    delete = MeasuredDelete(sql)
+    assert session.run(delete).rows_affected == changed
+    assert (delete.further_rows if delete.is_exact or not delete.further_rows else "some") == further
