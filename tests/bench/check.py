@@ -104,6 +104,10 @@ GOALS = {
     ],
     # One transaction. This is a ceiling for what batches and the swap cost the node.
     "many_tables": [(f"{count} tables", "ratio", "<=", 3) for count in (300, 3000)],
+    "guards": [
+        ("single INSERTs", "ratio", "<=", 5),  # the same tables with TEXT columns, which need no guard
+        ("the script", "ratio", "<=", 6),  # the same script without its INSERTs
+    ],
     "growth": [
         ("ten times the size", "at most", "<=", 15),  # linear growth gives 10, and quadratic growth 100
         ("a dump of", "ratio", "<=", 2),  # the same dump with TEXT; watching dates may cost as much again
