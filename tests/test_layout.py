@@ -347,6 +347,7 @@ NOT_DIALLED = {
     "applications/test_knowledge.py": "[2001:db8::3]:19001 [::1]:17666",
     "sandbox/test_local.py": "10.0.0.1:9001 127.0.0.1:99999",
     "screens/desk.py": "192.0.2.{}",
+    "sql/test_parameters.py": "10.0.0.1:8443 [::1]:8443",
     # Those in the manual, and what they are replaced with.
     "test_readme.py": "10.0.0.1:1 10.0.0.1:9001 10.0.0.2:9001 127.0.0.1:9002 "
     "127.0.0.1:20000 127.0.0.1:20001 127.0.0.1:20002",

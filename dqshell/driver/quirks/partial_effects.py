@@ -17,7 +17,8 @@ that writes to a log first does, but only if the error has the message of that R
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, Effect, IntegrityError, ProgrammingError
 from ...sqltext.quoting import fold, unquoted
@@ -28,6 +29,9 @@ from ...wire.rows import Page
 from ...wording import counted, plural
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
+
+if TYPE_CHECKING:
+    from ...sqltext.triggers import Trigger
 
 _log = Logger(__name__)
 
@@ -132,15 +136,18 @@ def _may_keep_uncounted_writes(
         reached = effects.reached_by([RowChange(table, "DELETE", replaces=True)], ask)
     else:
         return False
-
     triggers = {trigger for change in reached for trigger in effects.triggers_of(change, ask)}
+    actions = {action for change in reached for action in effects.conflict_actions_of(change.table, ask)}
+    return _may_come_from_fail(error, triggers, {statement.target.on_conflict, *actions})
+
+
+def _may_come_from_fail(error: DatabaseError, triggers: Collection[Trigger], actions: Collection[str]) -> bool:
+    """Whether the error may be one under FAIL, given these triggers, and the conflict actions outside of them."""
+    steps = [step for trigger in triggers for step in trigger.steps]
     if error.code == _SQLITE_CONSTRAINT_TRIGGER:
-        texts = [text for trigger in triggers for text in (trigger.condition, *(step.sql for step in trigger.steps))]
+        texts = [trigger.condition for trigger in triggers] + [step.sql for step in steps]
         return any(message in error.reason for text in texts for message in _messages_under_fail(text))
-    statements = [statement, *(step for trigger in triggers for step in trigger.steps)]
-    actions = {one.target.on_conflict for one in statements if one.target is not None}
-    actions.update(*(effects.conflict_actions_of(change.table, ask) for change in reached))
-    return "FAIL" in actions
+    return "FAIL" in actions or any(step.target is not None and step.target.on_conflict == "FAIL" for step in steps)
 
 
 def _messages_under_fail(sql: str) -> Iterator[str]:

@@ -40,12 +40,12 @@ def _columns_query(schema: str, condition: str = "1") -> str:
 
 
 def _features_query(schema: str) -> str:
-    """A query for two facts: whether there is a virtual table, and whether a write may reach other tables."""
+    """A query with the row "virtual" if there is such a table, and "effects" if a write may reach other tables."""
     objects = f"SELECT 1 FROM {quoted(schema)}.sqlite_master"
     has_action = "instr(upper(sql), 'REFERENCES') AND (instr(upper(sql), 'CASCADE') OR instr(upper(sql), 'SET'))"
     is_trigger = f"type = 'trigger' AND name NOT GLOB '{OUR_NAME_PREFIX}*'"
-    return f"""SELECT EXISTS ({objects} WHERE type = 'table' AND NOT ifnull(rootpage, 0)),
-        EXISTS ({objects} WHERE {is_trigger} OR type = 'table' AND {has_action})"""
+    return f"""SELECT 'virtual' WHERE EXISTS ({objects} WHERE type = 'table' AND NOT ifnull(rootpage, 0))
+        UNION ALL SELECT 'effects' WHERE EXISTS ({objects} WHERE {is_trigger} OR type = 'table' AND {has_action})"""
 
 
 def queries_for(schema: str) -> tuple[str, str, str]:
@@ -82,9 +82,9 @@ class TypedColumns:
     def read_all(self, ask: Ask) -> None:
         for schema in self.schemas:
             features, views, columns = queries_for(schema)
-            [(has_virtual_tables, has_side_effects)] = ask(features)
-            self.has_virtual_tables |= bool(has_virtual_tables)
-            self.has_side_effects |= bool(has_side_effects)
+            found = ask(features)
+            self.has_virtual_tables |= ("virtual",) in found
+            self.has_side_effects |= ("effects",) in found
             for name, is_view, has_long_names in ask(views):
                 self.wide.add(fold(str(name)), bool(is_view), bool(has_long_names))
             try:

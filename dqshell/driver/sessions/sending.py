@@ -115,7 +115,7 @@ class Sender:
         self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
         self.begun = clock.monotonic()
-        self._result: Result | None = None  # once the statement itself has succeeded in the present attempt
+        self._result: Result | None = None  # of a change of rows, once it has succeeded in the present attempt
         self._notice = ""  # for after the statement has succeeded
 
     @property
@@ -354,7 +354,8 @@ class Sender:
         if measured is not None:
             changed = result.rows_affected or 0
             measured.after(connection, ReplyTimeout(state.link), changed, state.declared.has_virtual_tables)
-        self._result = result
+        if statement.changes_rows:  # the result of a query must be freed as soon as its reader drops it
+            self._result = result
         return result
 
     def _execute_first(
