@@ -201,3 +201,22 @@ def test_a_reader_that_goes_away_ends_it_though_nothing_happens(cluster: Sandbox
         assert running.stdout.readline()
         running.stdout.close()
         assert running.process.wait(LIMIT) == 0
+
+
+def test_a_watch_remembers_the_members_and_asks_them_if_the_named_server_is_down(
+    fresh_cluster: ClusterFactory, tmp_path: Path
+) -> None:
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    named = leader_of(cluster) % 3 + 1
+
+    def members_seen() -> set[str]:
+        words = "-s", cluster.addresses[named - 1], "nodes", "--watch", "0.2"
+        with Running(*words, XDG_STATE_HOME=str(tmp_path)) as watch:
+            events = [json.loads(watch.stdout.readline())]
+            while events[0]["event"] == "node_joined" and events[-1]["event"] != "leader_changed":
+                events.append(json.loads(watch.stdout.readline()))
+        return {event["node"] for event in events if event["event"] == "node_joined"}
+
+    assert members_seen() == set(cluster.addresses)
+    cluster.kill(named)
+    assert members_seen() == set(cluster.addresses)

@@ -74,12 +74,18 @@ class Observer:
     def glance(self, seconds: float, wait_rule: WaitRule | None = None) -> View:
         """Only what the nodes say now, also those that were silent before, or have joined. Never fails.
 
-        Each has `seconds` for a step, but no more than in a look.
+        Each has `seconds` for a step, but no more than in a look. Until the members are known, the remembered ones are
+        asked if no named server answers.
         """
-        network = self._target.network
+        network, cluster = self._target.network, self._target.cluster
         timeout = min(network.brief(_STEP_TIMEOUT_SECONDS), seconds)
         addresses = [*self._members, *self._target.addresses]
-        view = ask_nodes(addresses, network, timeout, {}, wait_rule, self._target.cluster, self._with_releases)
+        if cluster.members:
+            view = ask_nodes(addresses, network, timeout, {}, wait_rule, cluster, self._with_releases)
+        else:
+            view = look(
+                addresses, network, timeout, wait_rule=wait_rule, with_releases=self._with_releases, cluster=cluster
+            )
         if view.leader is not None:
             self._members = [node.address for node in view.nodes if node.role is not None]
         forget_connections(network, but=[node.address for node in view.nodes])
