@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from pathlib import Path
 from typing import TYPE_CHECKING
+from unittest.mock import Mock
+
+import pytest
 
 from dqshell.cluster.status.agreement import disagreements, several_clusters
 from dqshell.cluster.status.health import Health
-from dqshell.cluster.status.node import BLANK
+from dqshell.cluster.status.node import BLANK, Node, View
 from dqshell.cluster.status.probe import look
-from dqshell.driver import Session
+from dqshell.commands.cluster.membership import _known_identity
+from dqshell.driver import VOTER, ServerInfo, Session
+from dqshell.errors import InterfaceError
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, lone_node, named_leader, wait_until
@@ -105,3 +110,38 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
         assert f"If it is {old} with a new address, run `{add}`\n" in within("-s", servers, "health").stdout
         done = within("-s", servers, "add", "--yes", "--role", "voter", "--id", str(node.id), new)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done
+
+
+def test_add_finds_the_id_of_a_member_with_a_new_address(
+    fresh_cluster: ClusterFactory, launcher: list[str], free_port: int
+) -> None:
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    moved = leader_of(cluster) % 3 + 1
+    node, new = cluster.nodes[moved - 1], f"127.0.0.1:{free_port}"
+    cluster.stop(moved)
+    servers = ",".join(cluster.addresses)
+    add = "-s", servers, "add", "--yes", "--role", "voter", new
+    with lone_node(node.id, new, Path(node.home), launcher):
+        early = within(*add)
+        assert (early.code, early.stderr) == (2, Facts(f"(id {node.id})", f"dqshell remove {node.address}"))
+        assert within("-s", servers, "remove", "--yes", node.address).code == 0
+        done = within(*add)
+        assert (done.code, done.stdout) == (0, Facts("3 voters, 3 online")), done
+        assert done.stderr == Facts("assuming", node.address, f"{node.id:x}")
+
+
+@pytest.mark.parametrize(
+    ("listed", "why"),
+    [
+        ([], "in no cluster before"),
+        ([7, 8], "neither this address nor a member"),
+        ([1, 2], "answer elsewhere"),
+        ([1, 7, 8], "(id 7) or n8.invalid:9001 (id 8)"),
+    ],
+)
+def test_add_asks_for_an_id_that_it_cannot_tell(listed: list[int], why: str) -> None:
+    members = [ServerInfo(id, f"n{id}.invalid:9001", VOTER) for id in listed]
+    view = View([Node(f"n{id}.invalid:9001", id, role=VOTER) for id in (1, 2)])
+    with pytest.raises(InterfaceError) as raised:
+        _known_identity(Node("new.invalid:9001", members=members), Mock(view=view))
+    assert (raised.value.message, raised.value.advice) == (Facts(why), Facts("--id"))

@@ -141,10 +141,17 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | N
     return about(node, text, step, Fact.WRONGLY_LISTED)
 
 
+def possible_former_selves(node: Node, view: View) -> list[ServerInfo]:
+    """The entries of its own list that a node may be, if it was started with a new address.
+
+    The member at its old address does not answer then, or was removed.
+    """
+    answering = {other.id for other in view.nodes if other.role is not None and other.is_online}
+    return [member for member in node.members if member.id not in answering]
+
+
 def _is_not_listed(node: Node, view: View) -> Finding | None:
-    # If the node was started with a new address, the member at its old address does not answer.
-    answers = {other.id: other.is_online for other in view.nodes if other.role is not None}
-    missing = [member for member in node.members if not answers.get(member.id)]
+    missing = possible_former_selves(node, view)
     if not missing:
         return None
     text = "has data of this cluster, but is not listed"
@@ -152,7 +159,7 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
         return about(node, text)
     [old] = missing
     steps = f"`{_add_command(node, str(old.id), old.role, view)}`"
-    if old.id in answers:
+    if any(member.id == old.id for member in view.members()):
         steps = f"`{shell_command('dqshell', 'remove', old.address)}`, then {steps}"
     return about(node, text, f"If it is {old.address} with a new address, run {steps}", Fact.WRONGLY_LISTED)
 

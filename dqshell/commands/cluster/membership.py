@@ -9,13 +9,16 @@ import click
 
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
+from ...cluster.status.agreement import possible_former_selves
 from ...cluster.status.lookup import find_node
 from ...cluster.status.node import Node, View
 from ...cluster.status.probe import look
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
 from ...driver import ROLE_NAMES, SPARE
+from ...driver.routing.cluster_identity import keys
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError, Refused
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.catalog import plannable
 from ..framework.operator import Operator, member, no_proof_option
@@ -101,7 +104,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Result
     view, members = operator.members()
     newcomer = _look_at(address, operator)
     if number is None:
-        number = _known_identity(newcomer, view)
+        number = _known_identity(newcomer, operator)
     there = next((found for found in members if address == found.address or number == found.id), None)
     if there is not None and (there.address, there.id) != (address, number):
         raise Refused(
@@ -142,17 +145,44 @@ def _look_at_newcomer_again(address: str, operator: Operator) -> Node:
     return newcomer
 
 
-def _known_identity(newcomer: Node, view: View) -> int:
+def _known_identity(newcomer: Node, operator: Operator) -> int:
     """The id that the cluster or the node itself has for this address. Raises InterfaceError, or the reason why the
     node is silent."""
-    for members in (view.members(), newcomer.members):
+    for members in (operator.view.members(), newcomer.members):
         for found in members:
             if found.address == newcomer.address:
                 return found.id
     if newcomer.error is not None:
         raise newcomer.error
-    raise InterfaceError(
-        f"cannot tell the id of {newcomer.address}: it was in no cluster before",
+    if not newcomer.members:
+        raise _unknown_id(newcomer, "it was in no cluster before")
+    return _identity_before_move(newcomer, operator)
+
+
+def _identity_before_move(newcomer: Node, operator: Operator) -> int:
+    """The id of a node that has data, but does not list its present address. Raises InterfaceError."""
+    members = keys(operator.view.members())
+    if members.isdisjoint(keys(newcomer.members)):
+        raise _unknown_id(newcomer, "it lists neither this address nor a member of this cluster")
+    candidates = possible_former_selves(newcomer, operator.view)
+    if not candidates:
+        raise _unknown_id(newcomer, "it has data of this cluster, but all members that it lists answer elsewhere")
+    if len(candidates) > 1:
+        which = " or ".join(f"{one.address} (id {one.id})" for one in candidates)
+        raise _unknown_id(newcomer, f"it may be {which} with a new address")
+    [old] = candidates
+    if any(id == old.id for id, _ in members):
+        raise InterfaceError(
+            f"{newcomer.address} may be {old.address} (id {old.id}) with a new address, which is still a member",
+            advice=f"If so, run this first, and then try again:\n  {shell_command('dqshell', 'remove', old.address)}",
+        )
+    operator.tell(f"assuming that {newcomer.address} is the former member {old.address} with a new address")
+    return old.id
+
+
+def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
+    return InterfaceError(
+        f"cannot tell the id of {newcomer.address}: {why}",
         advice="Use --id ID. Programs made with go-dqlite keep it in info.yaml in their data directory (ID: ...); "
         "others gave it to dqlite_node_create. LXD, MicroK8s and the like have their own commands to add nodes.",
     )
