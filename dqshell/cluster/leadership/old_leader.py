@@ -29,16 +29,16 @@ from ..planning.known_databases import all_known_databases
 from ..planning.policy import Policy
 from ..status.node import View
 from .transfer_guards import (
+    QUIET_DATABASE_SECONDS,
     WRITERS_WAIT_SECONDS,
     Lock,
     ask_for_lock,
     between_writes,
     data_version,
-    database_to_lock,
+    databases_to_await,
     must_not_lead_again,
 )
 
-_QUIET_DATABASE_SECONDS = 1.0  # seconds without a commit, after which a database counts as quiet
 _TRY_LATER = "The check is possible when that has ended."
 
 
@@ -93,12 +93,11 @@ def preparing(view: View, release: Releases, network: Network, listener: Listene
         with ExitStack() as connections:
             yield _shut_writers_out(view, network, policy, connections)
         return
-    database = database_to_lock(view, network, policy)
-    with between_writes(leader, database, network, listener) as is_blocked:
+    with between_writes(leader, databases_to_await(view, network, policy), network, listener) as blocked:
         danger = f"{leader} stops answering if it hands over during a statement"
         # The transaction may only be idle, and a guess must not make a command refuse.
-        if release.may(WAITS_FOR_STATEMENTS) and is_blocked and not policy.needs_proof:
-            yield Handing(f"{danger}, and a long write in {database!r} may still be running", _TRY_LATER)
+        if release.may(WAITS_FOR_STATEMENTS) and blocked and not policy.needs_proof:
+            yield Handing(f"{danger}, and a long write in {blocked!r} may still be running", _TRY_LATER)
         elif release.may(WAITS_FOR_STATEMENTS) and is_discarding():
             yield Handing(f"{danger}, and the interrupted query is still running", _TRY_LATER)
         else:
@@ -136,7 +135,7 @@ def _lock_all(leader: str, opened: dict[str, Connection]) -> Handing:
     versions = {}
     if len(opened) > 1:
         versions = {database: data_version(connection) for database, connection in opened.items()}
-        Deadline(_QUIET_DATABASE_SECONDS).pause(_QUIET_DATABASE_SECONDS)
+        Deadline(QUIET_DATABASE_SECONDS).pause(QUIET_DATABASE_SECONDS)
     deadline = Deadline(WRITERS_WAIT_SECONDS)
     locked: list[Connection] = []
     for database, connection in opened.items():

@@ -18,6 +18,9 @@ from ...driver.quirks.releases import (
 )
 from ...driver.quirks.write_lock import take_write_lock, when_unlocked
 from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
+from ...system import clock
+from ...system.deadline import Deadline
+from ...wording import listed
 from ..planning.known_databases import all_known_databases, known_databases
 from ..planning.policy import Policy
 from ..status.kept_connections import borrow
@@ -25,6 +28,7 @@ from ..status.node import View
 
 _CLOSED_CONNECTIONS_LIMIT = 2  # that a new leader must close in a row, before that counts against it
 WRITERS_WAIT_SECONDS = 5.0  # seconds for running write transactions to end
+QUIET_DATABASE_SECONDS = 1.0  # seconds without a commit, after which a database counts as quiet
 
 
 class Lock(Enum):
@@ -50,50 +54,85 @@ def must_not_lead_again(address: str, network: Network) -> bool:
     return release is not None and is_harmed_by_transfers(release)
 
 
-def database_to_lock(view: View, network: Network, policy: Policy) -> str:
-    """The database for `between_writes`; "" for none. It is only one, or its writers would wait for those of others."""
+def databases_to_await(view: View, network: Network, policy: Policy) -> list[str]:
+    """The databases for `between_writes`."""
     assert view.leader is not None
     # A new connection may be what ends a leader that is known to have an old reader (see releases.DIES_OF_READERS).
     if not policy.awaits_writes or view.leader.restart_reason or is_discarding():
-        return ""
-    return next(iter(known_databases(view, network, policy)), "")
+        return []
+    return known_databases(view, network, policy)
 
 
 def report_choice_of_database(view: View, network: Network, policy: Policy, listener: Listener) -> None:
-    """Say whose writers a transfer will wait for, if it must choose among databases. On 1.18.2, it waits for all."""
+    """Say if a transfer must choose among databases, or lacks the configured one. 1.18.2 has warnings of its own."""
     assert view.leader is not None
-    chosen = database_to_lock(view, network, policy)
-    if policy.database and not known_databases(view, network, policy) and all_known_databases(view, network, policy):
-        listener.notice(f"no write gets time to finish, because the database {policy.database!r} was not found")
-    if chosen in ("", policy.database):
+    if policy.database:
+        if not known_databases(view, network, policy) and all_known_databases(view, network, policy):
+            listener.notice(f"no write gets time to finish, because the database {policy.database!r} was not found")
         return
-    if len(all_known_databases(view, network, policy)) > 1 and not must_not_lead_again(view.leader.address, network):
-        listener.notice(f"only a write in {chosen!r} gets time to finish; set DQSHELL_DATABASE to choose another")
+    databases = databases_to_await(view, network, policy)
+    if len(databases) > 1 and not must_not_lead_again(view.leader.address, network):
+        listener.notice(
+            f"if more than one of {listed([repr(one) for one in databases])} is in use, only the writes in one are "
+            "sure to get time to finish; set DQSHELL_DATABASE to choose it"
+        )
 
 
 @contextmanager
-def between_writes(leader: str, database: str, network: Network, listener: Listener) -> Iterator[bool]:
-    """Enter when no write transaction runs in `database`, or after some seconds. Without a database, enter at once.
+def between_writes(leader: str, databases: Sequence[str], network: Network, listener: Listener) -> Iterator[str]:
+    """Enter when the write transactions in these databases have ended, or after some seconds.
 
     We take the write lock ourselves, and keep it during the transfer. So no write in that database is cut off halfway.
     But a server with a busy timeout queues writes behind our lock, and the transfer interrupts them, so their clients
     cannot know the outcome. Never fails: the transfer can do without the lock.
 
-    Yields whether one transaction has blocked the database all the time. Not for dqlite 1.18.2 (see old_leader.py).
+    Only one database is locked, or its writers would wait for those of others. It is the first one that gets writes.
+
+    Yields a database that one transaction has blocked all the time, or "". Not for dqlite 1.18.2 (see old_leader.py).
     """
-    lock = None
+    in_use, blocked = _watch_writers(leader, databases, network) if len(databases) > 1 else ([], [])
+    for database in blocked:
+        listener.notice(_may_be_lost(database))
+    chosen = next((one for one in [*in_use, *databases] if one not in blocked), "")
     with ExitStack() as stack:
-        if database:
+        if chosen:
             with suppress(DatabaseError):
                 connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
-                connection.open(database)
+                connection.open(chosen)
                 lock = ask_for_lock(connection, WRITERS_WAIT_SECONDS)
                 if lock is not Lock.TAKEN:
-                    listener.notice(
-                        f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s, "
-                        "and may be lost"
-                    )
-        yield lock is Lock.BLOCKED
+                    listener.notice(_may_be_lost(chosen))
+                if lock is Lock.BLOCKED:
+                    blocked.append(chosen)
+        yield next(iter(blocked), "")
+
+
+def _watch_writers(leader: str, databases: Sequence[str], network: Network) -> tuple[list[str], list[str]]:
+    """Let the write transactions end. Returns the databases with a commit meanwhile, and those that stay blocked."""
+    in_use, blocked = [], []
+    with ExitStack() as stack:
+        watched = []
+        for database in databases:
+            with suppress(DatabaseError):
+                connection = stack.enter_context(network.connect(leader))
+                connection.open(database)
+                watched.append((database, connection, data_version(connection)))
+        clock.sleep(QUIET_DATABASE_SECONDS)
+        deadline = Deadline(WRITERS_WAIT_SECONDS)
+        for database, connection, version in watched:
+            with suppress(DatabaseError):
+                lock = ask_for_lock(connection, deadline.left)
+                if lock is Lock.TAKEN:
+                    connection.exec("ROLLBACK")
+                if not connection.closed and data_version(connection) != version:
+                    in_use.append(database)
+                elif lock is Lock.BLOCKED:
+                    blocked.append(database)
+    return in_use, blocked
+
+
+def _may_be_lost(database: str) -> str:
+    return f"a write transaction in {database!r} has not ended within {WRITERS_WAIT_SECONDS:g} s, and may be lost"
 
 
 def ask_for_lock(connection: Connection, seconds: float) -> Lock:

@@ -15,7 +15,7 @@ from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import Withheld
 from ..leadership.quorum_check import QuorumCheckStep, check_without
-from ..leadership.transfer_guards import database_to_lock
+from ..leadership.transfer_guards import databases_to_await
 from ..planning.approval import TRY_AGAIN, Approval, Lapsed
 from ..planning.choice import best_leader
 from ..planning.plan import AddStep, AssignStep, Plan, TransferStep
@@ -147,8 +147,8 @@ class _StepRunner:
         """Try a test write in place of a withheld check, if the voter does not answer. Raises Refused if it fails."""
         if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
             return
-        if database := database_to_lock(self._look(), self._target.network, self._policy):
-            check_writes_without(node.address, database, self._target, self._listener)
+        if databases := databases_to_await(self._look(), self._target.network, self._policy):
+            check_writes_without(node.address, databases[0], self._target, self._listener)
 
     def _free_from_leadership(self, step: AssignStep) -> None:
         """Move the leadership away from a node that is about to lose its vote.

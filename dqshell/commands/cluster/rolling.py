@@ -11,7 +11,7 @@ import click
 from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequences
-from ...cluster.leadership.transfer_guards import database_to_lock
+from ...cluster.leadership.transfer_guards import databases_to_await
 from ...cluster.maintenance.rolling.options import Options
 from ...cluster.maintenance.rolling.planner import await_members
 from ...cluster.maintenance.rolling.report import NodeReport, NodeState
@@ -274,8 +274,8 @@ def _about_the_cost(operator: Operator, rolling: RollingRestart) -> Iterator[str
     if not elections:
         return
     moves = f"the leadership moves {_times(elections)}"
-    if database := database_to_lock(operator.view, operator.target.network, operator.policy):
-        yield f"{moves}, when no write transaction runs in {database!r}, or after 5 s"
+    if databases := databases_to_await(operator.view, operator.target.network, operator.policy):
+        yield f"{moves}, when no write transaction runs in {' or '.join(map(repr, databases))}, or after 5 s"
     else:
         yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
 

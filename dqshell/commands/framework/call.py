@@ -432,8 +432,11 @@ class AtPrompt(Call):
         if self.database and self._session.members and self._session.creation.is_settled:
             policy.existing = [self.database]  # the session has opened it, even if it is cut off now
             configured = self.chosen.text("database")
-            if configured != self.database and configured in self.known_databases().surely_there(self._session.members):
+            others = [one for one in self.known_databases().surely_there(self._session.members) if one != self.database]
+            if configured in others:
                 policy.existing.insert(0, configured)  # its writers still matter most after .use
+            elif not configured:
+                policy.existing += others  # the application may be using one of them
         return policy
 
     def leadership_moved(self) -> None:

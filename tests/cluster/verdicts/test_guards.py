@@ -7,7 +7,7 @@ from contextlib import suppress
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.leadership.transfer_guards import between_writes, database_to_lock, is_stuck, must_not_lead_again
+from dqshell.cluster.leadership.transfer_guards import between_writes, databases_to_await, is_stuck, must_not_lead_again
 from dqshell.cluster.planning.known_databases import has_database, known_databases
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.readiness.write_probe import prove_write
@@ -75,7 +75,7 @@ def test_only_a_node_on_1_18_2_must_not_lead_again(sim, kind):
 def test_a_transfer_holds_the_write_lock(sim, kind):
     sim.kind = kind
     sim.fail("BEGIN IMMEDIATE", BUSY, BUSY)
-    with between_writes(N1, "db", sim.network, sim.told):
+    with between_writes(N1, ["db"], sim.network, sim.told):
         assert (sim.is_locked, sim.count("BEGIN IMMEDIATE"), len(sim.clock.pauses)) == (True, 3, 2)
     assert (sim.is_locked, sim.told.notices) == (False, [])
 
@@ -83,19 +83,19 @@ def test_a_transfer_holds_the_write_lock(sim, kind):
 def test_a_transfer_goes_on_after_five_seconds_of_another_transaction(sim):
     sim.kind = V1_18_2
     sim.fail("BEGIN IMMEDIATE", *[BUSY.but(then=lambda: sim.clock.sleep(1))] * 9)
-    with between_writes(N1, "db", sim.network, sim.told):
+    with between_writes(N1, ["db"], sim.network, sim.told):
         assert (round(sim.clock.elapsed), sim.told.notices, sim.count("ROLLBACK")) == (5, [Facts("db")], 0)
 
 
-@pytest.mark.parametrize("database", ["", "db"])
-def test_a_transfer_does_without_the_lock_if_it_has_no_database_or_cannot_get_it(sim, database):
+@pytest.mark.parametrize("databases", [[], ["db"]])
+def test_a_transfer_does_without_the_lock_if_it_has_no_database_or_cannot_get_it(sim, databases):
     sim.fail("BEGIN IMMEDIATE", CRASH)
-    with between_writes(N1, database, sim.network, sim.told):
-        assert (sim.count("OPEN"), sim.is_locked) == (bool(database), False)
+    with between_writes(N1, databases, sim.network, sim.told):
+        assert (sim.count("OPEN"), sim.is_locked) == (len(databases), False)
 
 
 def test_an_error_of_the_transfer_is_not_swallowed_and_releases_the_lock(sim):
-    with pytest.raises(errors.NotLeader), between_writes(N1, "db", sim.network, sim.told):
+    with pytest.raises(errors.NotLeader), between_writes(N1, ["db"], sim.network, sim.told):
         raise errors.NotLeader("no")
     assert not sim.is_locked
 
@@ -188,11 +188,11 @@ def test_only_databases_of_this_very_cluster_are_opened_unasked(sim, tmp_path):
         known.add(name, seen_with)
     assert known_databases(view, sim.network, Policy(databases=known)) == ["db", "older"]
     assert known_databases(view, sim.network, Policy(databases=known, database="typo")) == []
-    assert database_to_lock(view, sim.network, Policy(databases=known)) == "db"
-    assert database_to_lock(view, sim.network, Policy(databases=known, awaits_writes=False)) == ""
-    assert database_to_lock(view, sim.network, Policy()) == ""
+    assert databases_to_await(view, sim.network, Policy(databases=known)) == ["db", "older"]
+    assert databases_to_await(view, sim.network, Policy(databases=known, awaits_writes=False)) == []
+    assert databases_to_await(view, sim.network, Policy()) == []
     view.leader.restart_mark = RestartMark.CUT_RESULT
-    assert (database_to_lock(view, sim.network, Policy(databases=known)), sim.count("OPEN")) == ("", 0)
+    assert (databases_to_await(view, sim.network, Policy(databases=known)), sim.count("OPEN")) == ([], 0)
 
 
 # Test writes.
@@ -338,7 +338,7 @@ def test_no_connection_is_opened_for_the_lock_while_a_result_is_being_discarded(
     view, known = voters(3).view, Databases(str(tmp_path / "known-databases"))
     known.add("db", view.leader.members)
     interrupt(sim, sim.session(), "SELECT a FROM t", 2)
-    assert database_to_lock(view, sim.network, Policy(databases=known)) == ""
+    assert databases_to_await(view, sim.network, Policy(databases=known)) == []
 
 
 def test_a_single_write_waits_for_the_lock(sim):

@@ -228,8 +228,60 @@ def test_a_transfer_says_once_which_of_several_databases_it_waits_for(scene, wor
     ]
 
 
+def note_locks(scene):
+    """The list to which each transfer adds the databases that are locked then."""
+    locks, serve = [], scene.serve
+    streams = set()
+
+    def noting(stream, frame, usually):
+        streams.add(stream)
+        if frame.type == messages.Transfer.type:
+            locks.append([one._name for one in streams if one.database is not None and one.database.in_transaction])
+        serve(stream, frame, usually)
+
+    scene.serve = noting
+    return locks
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["transfer", "--yes"],
+        ["drain", "--yes", N3],
+        ["health", "--prove", "--yes"],
+        ["other", "-e", "SELECT 1", "-e", ".transfer --yes"],
+    ],
+    ids=" ".join,
+)
+@pytest.mark.parametrize(("in_use", "locked"), [([], "other"), (["db"], "db"), (["db", "other"], "other")])
+def test_a_transfer_locks_the_database_that_gets_writes(scene, words, in_use, locked):
+    scene.know("db", "other")
+    scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    locks = note_locks(scene)
+    scene.sim.fail("BEGIN IMMEDIATE", BUSY.but(then=lambda: scene.write(*in_use)))
+    assert (scene.program(*words).code, locks[0]) == (0, [locked])
+
+
+def test_a_long_write_in_any_known_database_spares_a_newer_leader_and_is_awaited_once(scene):
+    scene.know("db", "other")
+    scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    scene.block(after=1)
+    begins = scene.sim.count("BEGIN IMMEDIATE")
+    assert (scene.run("drain", N3).stderr, scene.transfers) == (Facts("a long write in 'db'"), [])
+    assert scene.sim.count("BEGIN IMMEDIATE") - begins == 3  # one for each database, and the lock of the other
+
+
+def test_a_configured_database_is_the_only_one_that_a_transfer_opens(scene):
+    scene.know("db", "other")
+    scene.releases = dict.fromkeys(scene.releases, V1_18_1)
+    locks, opened = note_locks(scene), scene.sim.count("OPEN")
+    assert scene.program("transfer", "--yes", DQSHELL_DATABASE="db").code == 0
+    assert (locks, scene.sim.count("OPEN") - opened) == ([["db"]], 1)
+
+
 def test_the_prompt_prefers_the_configured_database_to_one_that_was_opened_later(scene):
     scene.know("db", "other")
     scene.releases = dict.fromkeys(scene.releases, NEWEST)
+    locks = note_locks(scene)
     done = scene.program("-e", ".use other", "-e", "SELECT 1", "-e", ".transfer --yes", DQSHELL_DATABASE="db")
-    assert done.stderr == Facts("only a write in 'db'"), done
+    assert locks == [["db"]], done
