@@ -18,6 +18,7 @@ from .cluster_identity import distinctive, keys, same_cluster
 # In the file of databases, these stand in the place of a name. Earlier versions skip such lines.
 _CHANGED = "+"  # the cluster has these members now
 _RECOVERED = "-"  # it was recovered with these members, so earlier lines no longer hold
+_DELETED = "!"  # before a name: that database was deleted
 
 
 class _LineFile:
@@ -188,6 +189,10 @@ class Databases:
         """Remember a name."""
         self._add(members, name.encode("utf-8", "surrogateescape").hex())
 
+    def forget(self, name: str, members: Sequence[ServerInfo]) -> None:
+        """Take note that a database was deleted, so that nothing opens it unasked."""
+        self._add(members, _DELETED + name.encode("utf-8", "surrogateescape").hex())
+
     def follow(self, members: Sequence[ServerInfo]) -> None:
         """Take note of the present members, so that the names stay known however many are replaced in turn."""
         before, _ = next(self._history(members), (members, ""))
@@ -204,12 +209,15 @@ class Databases:
     def _names(self, members: Sequence[ServerInfo]) -> dict[str, bool]:
         """The names of this cluster, the newest first, each with whether it is certain."""
         names: dict[str, bool] = {}
+        deleted = set()
         for before, word in self._history(members):
             try:
-                name = bytes.fromhex(word).decode("utf-8", "surrogateescape")
+                name = bytes.fromhex(word.removeprefix(_DELETED)).decode("utf-8", "surrogateescape")
             except ValueError:  # a change of the members, or an incomplete line
                 continue
-            if name and not names.get(name):
+            if word.startswith(_DELETED):
+                deleted.add(name)
+            elif name and name not in deleted and not names.get(name):
                 names[name] = distinctive(keys(before)) or keys(before) == keys(members)
         return names
 

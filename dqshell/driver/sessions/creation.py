@@ -160,6 +160,10 @@ class Creation:
             with Unsent(self._link.connection):
                 self._make(self._link.connection)
 
+    def note_deletion(self) -> None:
+        if self._known is not None:
+            self._known.forget(self._database, self._link.members)
+
     def _check_name(self) -> None:
         if self._other:
             raise Refused(

@@ -432,7 +432,9 @@ class Session:
         self._check_process()
         self._check_deletion(is_meant=True)
         sender = Sender(self._state, self.keeper, self.creation, self._once, Statement("PRAGMA delete_database"))
-        return self._result_of(sender, ())
+        result = self._result_of(sender, ())
+        self.creation.note_deletion()
+        return result
 
     def _check_deletion(self, is_meant: bool) -> None:
         if self.readonly:
