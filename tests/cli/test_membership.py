@@ -9,11 +9,14 @@ import subprocess
 from pathlib import Path
 from threading import Timer
 from typing import TYPE_CHECKING
+from unittest.mock import patch
 
 import pytest
 
+from dqshell.cluster.readiness.hanging_write import Write
 from dqshell.commands.cluster.membership import identity
-from dqshell.driver import Session
+from dqshell.driver import Connection, Session
+from dqshell.driver.quirks.write_lock import take_write_lock
 from dqshell.errors import MAY_STILL_ARRIVE, InterfaceError
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
@@ -319,8 +322,59 @@ def test_a_stopped_voter_stays_if_the_others_cannot_commit(shop: Sandbox) -> Non
     shop.kill(3)
     refused = remove_the_third(shop, "--wait", "2", "--timeout", "2")
     assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
+    again = remove_the_third(shop, "--wait", "2", "--timeout", "2")
+    assert again.code in (3, 7), again  # the voter with the full disk may also stop following
     shop.start(3)
     assert run(shop, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_noted_write_hangs_no_longer_once_it_has_committed(shop: Sandbox) -> None:
+    with Session(shop.addresses, "shop") as session:
+        if not Write.of(session).counter:
+            pytest.skip("this server's SQLite lacks sqlite_dbpage")
+        Write.of(session).note()
+        assert Write.of(session).hangs()
+        session.run("PRAGMA user_version = 0")
+        assert not Write.of(session).hangs()
+
+
+def test_the_drain_of_a_stopped_voter_is_proven_without_an_election(shop: Sandbox) -> None:
+    shop.kill(3)
+    done = run(shop, "drain", "--yes", "-f", "json", shop.addresses[2])
+    [result] = json.loads(done.stdout)
+    assert (result["proven"], result["steps"], leader_of(shop, [1, 2])) == (True, [Facts("mark", "drained")], 1)
+
+
+@pytest.mark.servers(since="1.18.3")
+@pytest.mark.parametrize("is_deleted_here", [False, True])
+def test_a_deleted_database_does_not_keep_a_stopped_voter(shop: Sandbox, is_deleted_here: bool) -> None:
+    assert within("-s", shop.addresses[0], "scratch", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
+    if is_deleted_here:
+        assert run(shop, "--yes", "scratch", "PRAGMA delete_database").code == 0
+    else:
+        with Session(shop.addresses, "scratch") as session:
+            session.delete_database()
+    shop.kill(3)
+    done = remove_the_third(shop, "-v")
+    expected = Facts("test write in 'shop'") if is_deleted_here else Facts("not checked", "no database 'scratch'")
+    assert (done.code, done.stderr) == (0, expected)
+
+
+def test_a_transfer_spares_a_transaction_although_another_database_was_found_later(shop: Sandbox) -> None:
+    assert within("-s", shop.addresses[0], "scratch", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
+    with Session(shop.addresses, "shop") as writer:
+        writer.run("BEGIN IMMEDIATE")
+        writer.run("INSERT INTO t VALUES (1)")
+
+        def commit_first(connection: Connection, seconds: float) -> None:
+            if connection.database == "shop" and writer.transaction.is_open:
+                writer.run("COMMIT")
+            take_write_lock(connection, seconds)
+
+        with patch("dqshell.cluster.leadership.transfer_guards.take_write_lock", commit_first):
+            assert run(shop, "transfer", "--yes").code == 0
+    assert run(shop, "shop", "SELECT a FROM t").stdout == "1\n"
 
 
 @pytest.mark.slow

@@ -18,8 +18,8 @@ The check must not cost a voter. A leader that stays in service keeps the leader
 
 A node that gives up one of an even number of votes needs no such check. The majority becomes smaller by one, so the
 others who made the old majority make the new one. And they have to commit the change without that node. Nor does a
-stopped node need one to give up its vote: any write shows that the others commit, and an election beside it may stop
-the cluster. But one that we cannot reach may still be voting.
+stopped node need one: any write shows that the others commit, and an election beside it may stop the cluster. If it
+keeps its vote, a test write has to be that write. But a node that we cannot reach may still be voting.
 """
 
 from __future__ import annotations
@@ -97,9 +97,17 @@ def is_needed(plan: Plan, node: Member) -> bool:
     at = _loses_vote(plan, node)
     keeps_vote = at == len(plan.steps)
     voters = [one for one in plan.states[at] if one.role == VOTER]
-    # A drained voter may help to commit the change, and go down afterwards.
-    counts_on_drained = any(one.drained for one in voters if one.id != node.id)
-    return keeps_vote or (len(voters) % 2 == 1 and not node.is_stopped) or counts_on_drained
+    return keeps_vote or (len(voters) % 2 == 1 and not node.is_stopped) or _counts_on_drained(voters, node)
+
+
+def write_suffices(members: Members, node: Member) -> bool:
+    """Whether any write that commits shows that the others can do without `node`."""
+    return node.is_stopped and not _counts_on_drained(members, node)
+
+
+def _counts_on_drained(members: Members, node: Member) -> bool:
+    """Whether another voter may help with a commit, and go down afterwards."""
+    return any(one.role == VOTER and one.drained and not one.is_stopped for one in members if one.id != node.id)
 
 
 def with_check(

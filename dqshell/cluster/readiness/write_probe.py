@@ -7,7 +7,7 @@ from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, 
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
-from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
+from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, OutcomeUnknown, Refused
 from ...system import clock
 from ...system.log import Logger
 from ...system.shell_command import shell_command
@@ -16,6 +16,7 @@ from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
 from ..status.node import View
 from ..status.target import Target
+from .hanging_write import Write
 
 _log = Logger(__name__)
 
@@ -62,32 +63,46 @@ def prove_write(
     return (clock.monotonic() - begun) * 1000, problem
 
 
-def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> bool:
-    """Make a test write while this voter is stopped. Returns False if none is possible, because of a lock.
+def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> str:
+    """Make a test write while this voter is stopped. Returns why none is possible; "" if it has committed.
 
-    Raises Refused if it fails. A change of the members would hang, too, and starting the voter would no longer help.
+    Raises Refused if it fails, or if an earlier one still hangs. A change of the members would hang, too, and starting
+    the voter would no longer help.
     """
     try:
         with target.session(database, listener, create=False) as session:
-            _write_nothing(session, target)
-    except Busy:  # a commit that hangs looks the same, but a long transaction is far more common
-        return False
+            try:
+                _write_nothing(session, target)
+                return ""
+            except Busy:  # somebody else's commit that hangs looks the same, but a long transaction is far more common
+                if not Write.of(session).hangs():
+                    return f"{database!r} stays locked, by a transaction or a commit that hangs"
+        problem = f"an earlier test write got no answer, and {database!r} is still locked"
+    except Refused as error:  # the database may have been deleted since it was found
+        return error.reason
     except (Interrupted, Abandoned, NoLeader):
         raise
     except DatabaseError as error:
-        raise Refused(
-            f"not done: it is not proven that the others can commit without {stopped}: the test write has failed: "
-            f"{error.reason}",
-            advice=f"Start {stopped} if it is down, and check the disks of the others. --force does it anyway.",
-        ) from None
-    return True
+        problem = f"the test write has failed: {error.reason}"
+    raise Refused(
+        f"not done: it is not proven that the others can commit without {stopped}: {problem}",
+        advice=f"Start {stopped} if it is down, and check the disks of the others. --force does it anyway.",
+    )
 
 
 def _write_nothing(session: Session, target: Target) -> None:
     session.limits.statement = target.patience  # a leader with a full disk may never answer
-    with session.atomic(write=True):
-        [(version,)] = session.run("PRAGMA user_version").fetchall()
-        session.run(f"PRAGMA user_version = {version!r}")
+    write = None
+    try:
+        with session.atomic(write=True):
+            [(version,)] = session.run("PRAGMA user_version").fetchall()
+            write = Write.of(session)
+            session.run(f"PRAGMA user_version = {version!r}")
+    except OutcomeUnknown:
+        if write is not None:
+            write.note()
+        raise
+    write.forget()
 
 
 def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, view: View) -> str:

@@ -62,6 +62,9 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
     --yes, and if it might harm the leader; the result then says "not proven". With `-f json`, the key "proven" tells
     whether the node can go down.
 
+    If NODE is stopped already, a test write takes the place of that check, and the leadership stays. That needs a
+    database that is known and not locked.
+
     Before an unattended reboot, use --strict. It refuses while any other member is down, drained, offline or
     evacuated, and if the quorum check is not possible. Of several machines that ask at once, at most one succeeds.
 
@@ -92,8 +95,9 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
         return foreseen
     # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
     lowers_tolerance = node.role == VOTER and node.online
-    asks = plan.steps or (lowers_tolerance and operator.console.environment.interactive)
-    operator.approve_loss(plan, f"Drain {node.address}" if asks else None, node, no_proof)
+    has_work = plan.steps or operator.relies_on_test_write
+    asks = has_work or (lowers_tolerance and operator.console.environment.interactive)
+    plan = operator.approve_loss(plan, f"Drain {node.address}" if asks else None, node, no_proof)
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     text = f"{node.address} is drained, {_verdict(result, uncertain)}"
     if operator.console.on_terminal:
@@ -137,7 +141,7 @@ def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) ->
         declined = "to get one, run this again with --yes"  # a drain without steps asks nothing in a script
     plan = operator.with_quorum_check(plan, node, declined)
     operator.show_plan(plan)
-    if node.role == VOTER and operator.is_proven and not plan.has_check:
+    if node.role == VOTER and operator.is_proven and not (plan.has_check or operator.relies_on_test_write):
         operator.explain(
             f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
         )

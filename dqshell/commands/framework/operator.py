@@ -72,6 +72,7 @@ class Operator(Administrator):
         self.dry_run = dry_run
         self.has_format = has_format
         self.conditions: list[str] = []  # what only a real run checks, such as "the quorum check succeeds"
+        self.relies_on_test_write = False  # it takes the place of a quorum check that the plan would need
 
     def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.
@@ -85,6 +86,13 @@ class Operator(Administrator):
             if self._wants_test_write(plan, node, bool(declined)):
                 self._announce_test_write()
             return plan
+        if not declined and quorum_check.write_suffices(plan.before, node) and self._known_database():
+            self.relies_on_test_write = True
+            self._announce_test_write()
+            return plan
+        return self._with_needed_check(plan, node, declined)
+
+    def _with_needed_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         if not declined:
             leader = next(member for member in plan.before if member.leads)
             may_return = not must_not_lead_again(leader.address, self.target.network)
@@ -238,16 +246,46 @@ class Operator(Administrator):
         self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)
         return self.approval
 
-    def approve_loss(self, plan: Plan, question: str | None, node: Member, no_proof: bool) -> None:
-        """`approve` for a plan that may take the vote from `node`. If that is stopped, a test write follows."""
+    def approve_loss(self, plan: Plan, question: str | None, node: Member, no_proof: bool) -> Plan:
+        """`approve` for a plan that may take the vote from `node`. If that is stopped, a test write follows.
+
+        Returns the plan to carry out, which has a quorum check after all if it relied on that write in vain.
+        """
         is_usual_drain = plan.leaves is not None and node.answers
         summary = self.summary(plan, None if is_usual_drain else node)
-        database = self._known_database() if self._wants_test_write(plan, node, no_proof) else ""
+        has_test_write = self.relies_on_test_write or self._wants_test_write(plan, node, no_proof)
+        database = self._known_database() if has_test_write else ""
         if database:
             summary.append("A test write comes first.")
         self.approve(plan, question, summary)
-        if database and not check_writes_without(node.address, database, self.target, self.console):
-            self.console.caveat(f"{_NOT_CHECKED} {database!r} stays locked, by a transaction or a commit that hangs")
+        if self.relies_on_test_write:
+            return self._proven_or_with_check(plan, question, node, database)
+        if database and (obstacle := check_writes_without(node.address, database, self.target, self.console)):
+            self.console.caveat(f"{_NOT_CHECKED} {obstacle}")
+        return plan
+
+    def _proven_or_with_check(self, plan: Plan, question: str | None, node: Member, database: str) -> Plan:
+        """Make the test write. If it shows nothing, ask again, because a quorum check moves the leadership."""
+        try:
+            obstacle = check_writes_without(node.address, database, self.target, self.console)
+        except Refused as error:
+            if not self.force:
+                raise
+            self.console.caveat(f"forced, although {error.message.removeprefix('not done: ')}")
+            self.is_proven = False
+            return plan
+        if not obstacle:
+            _, members = self.members()
+            if quorum_check.write_suffices(members, still_present(members, node.id, node.address)):
+                return plan
+            obstacle = "a voter that may go down is running now"
+        self.console.notice(f"a test write cannot take the place of the quorum check, because {obstacle}")
+        checked = self._with_needed_check(plan, node)
+        if checked.has_check:
+            self.show_plan(checked)
+            said = self.summary(plan)
+            self.approve(checked, question, [line for line in self.summary(checked) if line not in said])
+        return checked
 
     def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
         """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""

@@ -1,0 +1,68 @@
+"""Remember a test write whose commit hangs, because it keeps the write lock after our connection has ended.
+
+A locked database lets `remove` go on, since the usual cause is a long transaction. So without a note, the command that
+was refused for its hanging write would pass when it is repeated.
+
+    write = Write.of(session)   # while the session has the lock
+    write.note()                # its commit has got no answer
+    Write.of(session).hangs()   # in a later run, which finds the database locked
+
+A note holds only while the same node leads, and the database has not changed: the test write raises the change counter
+in its header. A server without sqlite_dbpage cannot show that counter, so a note also expires.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from dataclasses import dataclass
+from time import time
+from typing import Any
+
+from ...driver import Session
+from ...errors import Error, ProgrammingError
+from ...system import directories, state_file
+from ..planning.drain_records import digest
+
+_VERSION = 1
+_MAX_AGE_SECONDS = 24 * 3600.0
+_CHANGE_COUNTER = "SELECT hex(substr(data, 25, 4)) FROM sqlite_dbpage WHERE pgno = 1"
+
+
+@dataclass(frozen=True)
+class Write:
+    """A test write on the node `leader`. `counter`: the change counter before it; "" if that cannot be read."""
+
+    path: str
+    leader: str
+    counter: str
+
+    @classmethod
+    def of(cls, session: Session) -> Write:
+        """The write that this session would make now. Raises DatabaseError."""
+        counter = ""
+        with suppress(ProgrammingError):
+            counter = "".join(str(value) for (value,) in session.run(_CHANGE_COUNTER).fetchall())
+        cluster = digest({member.id: member.address for member in session.members})
+        database = str(session.database).encode("utf-8", "surrogateescape").hex()
+        path = os.path.join(directories.cache(), "hanging", f"{cluster}-{database[:200]}.json")
+        return cls(path, session.node or "", counter)
+
+    def note(self) -> None:
+        with suppress(Error):
+            facts = {"version": _VERSION, "leader": self.leader, "counter": self.counter, "when": time()}
+            state_file.save(self.path, facts)
+
+    def forget(self) -> None:
+        directories.remove(self.path)
+
+    def hangs(self) -> bool:
+        """Whether the same write was noted before, and nothing shows that it has ended."""
+        try:
+            return state_file.load(self.path, self._is_noted_in)
+        except (OSError, state_file.Damaged):
+            return False
+
+    def _is_noted_in(self, facts: dict[str, Any]) -> bool:
+        is_same = (facts["version"], facts["leader"], facts["counter"]) == (_VERSION, self.leader, self.counter)
+        return is_same and time() - float(facts["when"]) < _MAX_AGE_SECONDS
