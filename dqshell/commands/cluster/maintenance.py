@@ -93,11 +93,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> Result:
         if strict and not node.answers:
             return foreseen.real_run_is_refused(node.absence)
         return foreseen
-    # Without a terminal, a question would be a refusal, so ask there only if there is something to do.
-    lowers_tolerance = node.role == VOTER and node.online
-    has_work = plan.steps or operator.relies_on_test_write
-    asks = has_work or (lowers_tolerance and operator.console.environment.interactive)
-    plan = operator.approve_loss(plan, f"Drain {node.address}" if asks else None, node, no_proof)
+    plan = operator.approve_loss(plan, _question(operator, plan, node), node, no_proof)
     result = draining.drain(operator, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
     text = f"{node.address} is drained, {_verdict(result, uncertain)}"
     if operator.console.on_terminal:
@@ -117,6 +113,14 @@ def _look_before_drain(operator: Operator, wanted: str) -> tuple[Member, Members
         operator.wait_while_cut_off([one.address for one in view.cut_off if one.id != node.id], operator.target.wait)
         members = operator.known_members()
     return still_present(members, node.id, node.address), members
+
+
+def _question(operator: Operator, plan: Plan, node: Member) -> str | None:
+    """Without a terminal, a question would be a refusal, so ask there only if there is something to do."""
+    lowers_tolerance = node.role == VOTER and node.online
+    if plan.steps or operator.relies_on_test_write or (lowers_tolerance and operator.console.environment.interactive):
+        return f"Drain {node.address}"
+    return None
 
 
 def _drain_result(

@@ -271,7 +271,8 @@ class Operator(Administrator):
         except Refused as error:
             if not self.force:
                 raise
-            self.console.caveat(f"forced, although {error.message.removeprefix('not done: ')}")
+            self.console.caveat("forced, although the test write has failed")
+            self.console.detail(error.advice)
             self.is_proven = False
             return plan
         if not obstacle:
