@@ -67,3 +67,12 @@ def test_no_member_waits_for_the_release_of_an_evacuated_one(members, tmp_path):
     done = machines.rolling_restart("-C", "lxd", "--no-proof", "m2", LXD_DIR=str(members.running[1].home))
     assert (done.code, "no requests" in done.stderr) == (0, False), done
     lxc(members.running[2], "profile", "list")
+
+
+def test_the_drain_of_a_stopped_member_leaves_the_leader_alone(members):
+    leader = members.dqshell("leader").stdout.strip()
+    follower = next(number for number in (2, 3) if members.running[number].address != leader)
+    members.kill(follower)
+    done = members.dqshell("drain", "--yes", f"m{follower}")
+    assert (done.code, done.stdout) == (0, Facts("can go down")), done
+    assert members.dqshell("leader").stdout.strip() == leader
