@@ -292,17 +292,18 @@ def _further_rows(done: RecentStatement) -> str:
     statement = done.statement
     if not isinstance(statement, MeasuredDelete) or not statement.further_rows:
         return ""
-    more = f"{statement.further_rows:,} more" if statement.is_exact else "more"
-    return f", and {more} by foreign keys or triggers"
+    count = f"{statement.further_rows:,}" if statement.is_exact else "some"
+    if not done.changed:  # as in a view
+        return f" directly, but {count} by triggers"
+    return f", and {count} more by foreign keys or triggers"
 
 
 def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:
     control = done.statement.control
-    if done.rows == 0:
+    if done.rows == 0 and not _further_rows(done):
         return "no rows"
-    if done.rows is not None:
-        changed = " changed" if _further_rows(done) else ""  # after RETURNING
-        return f"{counted(done.rows, 'row')}{changed}{_further_rows(done)}"
+    if done.rows is not None and not _further_rows(done):
+        return counted(done.rows, "row")
     if control == BEGIN:
         return "transaction open"
     # Releasing the outermost savepoint commits.

@@ -6,6 +6,7 @@ that, so the advice must be to add quotes, and not to give the parameter a value
 
 from __future__ import annotations
 
+import re
 from itertools import pairwise
 
 from ..sqltext.tokens import Token, read_tokens
@@ -15,6 +16,7 @@ _BEFORE_AN_EXPRESSION = frozenset(
     """ALL AND BETWEEN BY CASE DISTINCT ELSE ESCAPE FROM GLOB HAVING IS LIKE LIMIT MATCH NOT OFFSET ON OR REGEXP
     RETURNING SELECT THEN WHEN WHERE""".split()
 )
+_DATE_BEFORE_A_TIME = r"\d{4}-\d\d-\d\d $"
 _AROUND_A_VALUE = frozenset("(),;=<>!|")
 
 
@@ -29,7 +31,8 @@ def unquoted_value(sql: str, parameter: str) -> str:
                 first -= 1
             while last + 1 < len(words) and _are_joined(words[last], words[last + 1]):
                 last += 1
-            return sql[words[first].begin : words[last].end]
+            date = re.search(_DATE_BEFORE_A_TIME, sql[: words[first].begin])
+            return sql[date.start() if date else words[first].begin : words[last].end]
     return ""
 
 

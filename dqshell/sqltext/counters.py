@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .quoting import folded_name, unquoted
+from .quoting import folded_name
 from .tokens import read_tokens, tokens
 
 LAST_INSERT_ROWID, CHANGES, TOTAL_CHANGES = COUNTERS = ("last_insert_rowid", "changes", "total_changes")
@@ -18,11 +18,13 @@ def counters_called(sql: str) -> set[str]:
     return names.intersection(COUNTERS)
 
 
-def name_of_plain_count(sql: str) -> str:
-    """For `SELECT changes()`, with or without `AS name`: the name of its column. For any other statement, ""."""
-    words = read_tokens(sql)
-    if [word.lower() for word in words[:4]] != ["select", CHANGES, "(", ")"]:
-        return ""
-    if len(words) == 4:
-        return sql[words[1].begin : words[3].end]
-    return unquoted(words[5]) if len(words) == 6 and words[4].upper() == "AS" else ""
+def with_changes_replaced(sql: str, expression: str) -> tuple[str, str]:
+    """The SQL with an expression in place of each changes(), and how the first of those calls was spelled."""
+    words = [word for word in read_tokens(sql) if word != "*"]
+    spelling = ""
+    for place in reversed(range(len(words))):
+        if words[place + 1 : place + 3] == ["(", ")"] and folded_name(words[place]) == CHANGES:
+            begin, end = words[place].begin, words[place + 2].end
+            spelling = sql[begin:end]
+            sql = sql[:begin] + expression + sql[end:]
+    return sql, spelling

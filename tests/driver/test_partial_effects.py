@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Session
-from dqshell.errors import ConnectionLost, ExitCode, IntegrityError, Outcome
+from dqshell.errors import ConnectionLost, DatabaseError, ExitCode, IntegrityError, Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -143,6 +143,38 @@ def test_a_wrong_type_for_a_strict_table_leaves_nothing(session: Session) -> Non
     for action in "ABORT", "IGNORE", "FAIL":
         error = violation(session, f"INSERT OR {action} INTO typed VALUES (1), ('one')")
         assert (error.outcome, values(session, "typed")) == (Outcome.NOT_APPLIED, [])
+
+
+@pytest.mark.parametrize(
+    ("sql", "is_certain"),
+    [
+        ("INSERT INTO loose VALUES (3), ('x')", False),
+        ("UPDATE loose SET a = iif(a = 2, 'x', 9)", False),
+        ("INSERT OR REPLACE INTO keyed VALUES (3, 3), ('x', 4)", False),
+        ("INSERT INTO loose VALUES ('x')", True),
+        ("INSERT INTO keyed VALUES (3, 3), (4, 'x')", True),
+        ("UPDATE keyed SET a = 'x' WHERE id = 1", True),
+    ],
+)
+def test_rows_that_may_stay_in_a_transaction_after_a_wrong_type_are_told(
+    session: Session, sql: str, is_certain: bool
+) -> None:
+    session.run("CREATE TABLE loose (a INT) STRICT")
+    session.run("CREATE TABLE keyed (id INTEGER PRIMARY KEY, a INT) STRICT")
+    session.run("INSERT INTO loose VALUES (1), (2)")
+    session.run("INSERT INTO keyed VALUES (1, 1), (2, 2)")
+    session.run("BEGIN")
+    with pytest.raises(DatabaseError) as caught:
+        session.run(sql)
+    is_in_doubt = "stay in the transaction" in caught.value.message
+    assert (
+        is_in_doubt or session.run("SELECT a FROM loose UNION ALL SELECT a FROM keyed").fetchall() == [(1,), (2,)] * 2
+    )
+    try:
+        session.run(f"EXPLAIN {sql}").fetchall()
+    except DatabaseError:  # on this server, only the text of the statement can rule it out
+        is_certain = sql.endswith("VALUES ('x')")
+    assert is_in_doubt is not is_certain
 
 
 def test_a_value_or_a_column_makes_no_doubt(session: Session) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.driver import Session, connect
 from dqshell.driver.sessions.further_rows import MeasuredDelete
-from dqshell.errors import IntegrityError, Outcome, Refused
+from dqshell.errors import IntegrityError, Outcome
 from tests.cli.program import within
 
 FILL = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) INSERT INTO note SELECT i, i % 5, i FROM n"
@@ -51,18 +51,22 @@ def test_a_full_text_index_does_not_change_the_count(cluster, session, is_own):
         assert (result.columns, result.fetchall()) == ([name], [(40,)])
 
 
-def test_another_use_of_changes_is_right_or_refused(cluster, database):
+def test_each_use_of_changes_gets_the_count_of_the_write(cluster, database):
     make(cluster, database, *NOTES, *INDEX, FILL)
-    with Session(cluster.addresses, database) as session:
-        session.run("DELETE FROM note WHERE id > 40")
-        try:
-            session.run("INSERT INTO log VALUES (changes())")
-        except Refused:  # the advice is to use a transaction
-            for sql in "BEGIN", "DELETE FROM note WHERE id > 30", "INSERT INTO log VALUES (changes())", "COMMIT":
-                session.run(sql)
-        session.run("INSERT INTO author VALUES (6), (7)")  # it does not reach the index
-        session.run("INSERT INTO log VALUES (changes())")
-        assert session.run("SELECT * FROM log").fetchall() == [(10,), (2,)]
+    script = """DELETE FROM note WHERE id > 40;
+        SELECT 1;
+        SELECT 'changes()', 'deleted ' || changes() ORDER BY changes();
+        INSERT INTO log SELECT changes() WHERE changes() > 0;
+        INSERT INTO log VALUES (changes());
+        SELECT * FROM log;"""
+    done = within("-s", cluster.addresses[0], "-H", database, stdin=script)
+    assert done.stdout.splitlines()[2:] == [
+        "'changes()'|'deleted ' || changes()",
+        "changes()|deleted 10",
+        "count",
+        "10",
+        "1",
+    ]
 
 
 def test_the_rows_that_stay_under_fail_are_counted_before_the_commit(cluster, database):

@@ -75,5 +75,7 @@ def test_the_further_rows_of_a_delete_are_told() -> None:
     assert footer(statement, False, None, 80) == f"{effect}\n  (12.3 ms, h.invalid:1)"
     delete.is_exact = False
     assert footer(statement, True, None).startswith(
-        "1 row changed, and more by foreign keys or triggers, not committed"
+        "1 row changed, and some more by foreign keys or triggers, not committed"
     )
+    statement.changed = 0
+    assert footer(statement, False, None).startswith("applied, 0 rows changed directly, but some by triggers")

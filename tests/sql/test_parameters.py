@@ -76,7 +76,7 @@ def test_the_advice_has_no_name_that_a_shell_replaces() -> None:
     assert "--param home=VALUE" in caught.value.advice
 
 
-@pytest.mark.parametrize("value", ["10.0.0.1:8443", "[::1]:8443", "ada@example.com", "2026-01-31T10:00:00Z", "a:b/c"])
+@pytest.mark.parametrize("value", ["10.0.0.1:8443", "[::1]:8443", "ada@example.com", "2026-01-31 10:00:00", "a:b/c"])
 @pytest.mark.parametrize(
     "sql", ["SELECT * FROM t WHERE a = {} LIMIT 1", "INSERT INTO t VALUES(1,{})", "UPDATE t SET a={}"]
 )

@@ -29,6 +29,7 @@ from ...wire.rows import Page
 from ...wording import counted, plural
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
+from .wrong_types import is_wrong_type, with_rows_in_doubt
 
 if TYPE_CHECKING:
     from ...sqltext.triggers import Trigger
@@ -42,14 +43,14 @@ _ALL_OBJECTS = (
 _EFFECTS_QUERY = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type = 'trigger'),
     EXISTS (SELECT 1 FROM {objects} WHERE instr(upper(sql), 'FAIL'))"""
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
-_SQLITE_CONSTRAINT_DATATYPE = 3091  # a value of the wrong type for a STRICT table, to which no conflict clause applies
 _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
     """Whether the error is of a kind that FAIL applies to. After any other, none of the rows must be committed."""
-    never = (_SQLITE_CONSTRAINT_FOREIGNKEY, _SQLITE_CONSTRAINT_DATATYPE)
-    return isinstance(error, IntegrityError) and error.code not in never
+    if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY or is_wrong_type(error):
+        return False
+    return isinstance(error, IntegrityError)
 
 
 def with_remains(
@@ -67,6 +68,8 @@ def with_remains(
 
     `counted_before`: what changes() returned right after the statement, if a COMMIT may have overwritten it since.
     """
+    if in_transaction and is_wrong_type(error):
+        return with_rows_in_doubt(error, statement, connection)
     if not may_be_under_fail(error):
         return error
     _log.debug("asking what remains of the statement that failed with code %s", error.code)

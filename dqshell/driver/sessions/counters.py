@@ -8,8 +8,10 @@ interrupt, and when a result is given up. The counters are 0 there, and a script
     changes()             changed rows with its last write    the next INSERT, UPDATE or DELETE
     total_changes()       run any INSERT, UPDATE or DELETE    `forget`, which accepts the count of the new connection
 
-Three things of our own disturb the counters on a connection that lives: commit tokens, a batch that is run again, and
-the COMMIT that we add to a statement, in which a virtual table may write (see autocommit.py).
+Two things of our own disturb the counters on a connection that lives: commit tokens, and a batch that is run again.
+
+A virtual table may also overwrite changes(), in the COMMIT that we add to a statement (see autocommit.py). We know the
+right value then, so nothing is refused: sending.py writes that value into a statement that asks for it.
 """
 
 from __future__ import annotations
@@ -20,14 +22,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...errors import Error, IntegrityError, Outcome, Refused
-from ...sqltext.counters import (
-    CHANGES,
-    COUNTERS,
-    LAST_INSERT_ROWID,
-    TOTAL_CHANGES,
-    counters_called,
-    name_of_plain_count,
-)
+from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
 from ...system.log import Logger
 from ...wire.rows import Page
@@ -47,7 +42,6 @@ _INSERTS = ("INSERT", "REPLACE")
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
 _BY_TOKEN = "it also counts the commit tokens of exactly_once"
-_BY_VIRTUAL_TABLE = "it counts the internal rows that a virtual table, such as a full-text index, wrote at the commit"
 _BY_BATCH = "it includes statements that were rolled back and run again, to find the one that failed"
 
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787
@@ -82,6 +76,7 @@ class Counters:
         """Accept the values that the connection has."""
         self._nonzero: set[str] = set()  # counters that the connection may have set
         self._last_changes: int | None = 0  # what changes() should return; None if the server has not told us
+        self._overwritten_changes: int | None = None  # the same, only while the server has another value
         self._lost: dict[str, str] = {}  # with the reason for each
         self._disturbed: dict[str, str] = {}  # the same for those that our own statements have changed
         # Those that the running statement may have set when its connection ended. They are lost unless it turns out
@@ -101,15 +96,10 @@ class Counters:
             if refusal := self._refusal(connection, statement):
                 raise refusal
             behind = list(takewhile(lambda sql: self._refusal(connection, Statement(sql)) is None, behind))
+        if self._overwritten_changes is not None:
+            behind = list(takewhile(lambda sql: CHANGES not in counters_called(sql), behind))
         self._running = statement
         return behind
-
-    def _own_answer(self, connection: Connection, statement: Statement) -> Result | None:
-        """The result of a plain SELECT changes(), if a virtual table has overwritten the value that we know."""
-        if self._disturbed.get(CHANGES) != _BY_VIRTUAL_TABLE:
-            return None
-        column = name_of_plain_count(statement.sql)
-        return Result.of_value(connection.address, column, self._last_changes) if column else None
 
     def before_token(self, statement: Statement) -> None:
         """exactly_once writes one row before this statement, which the counters count. Raises Refused."""
@@ -129,7 +119,7 @@ class Counters:
             self._count(result.rows_affected)
             self._note_rowid(statement, result)
             if result._is_count_overwritten:
-                self._disturbed[CHANGES] = _BY_VIRTUAL_TABLE
+                self._overwritten_changes = result.rows_affected
 
     def _note_rowid(self, statement: Statement, result: Result) -> None:
         inserts = statement.verb in _INSERTS
@@ -158,6 +148,7 @@ class Counters:
     def _count(self, changes: int | None) -> None:
         """A change of rows has set changes() on this connection."""
         self._last_changes = changes
+        self._overwritten_changes = None
         self._lost.pop(CHANGES, None)
         self._disturbed.pop(CHANGES, None)
         self._nonzero.add(TOTAL_CHANGES)  # it also counts the work of triggers, which `changes` does not
@@ -174,6 +165,7 @@ class Counters:
         self._nonzero.clear()
         self._disturbed.clear()
         self._last_changes = 0
+        self._overwritten_changes = None
         self._uses = None
         if self._running is not None:
             self._in_doubt = set_by(self._running)

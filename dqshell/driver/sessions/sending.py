@@ -26,6 +26,7 @@ from ...errors import (
     RowsExpected,
     RowsYielded,
 )
+from ...sqltext.counters import CHANGES, with_changes_replaced
 from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
@@ -74,7 +75,7 @@ class Phase(Enum):
 class Sender:
     """Sends one statement, as often as `attempt` is called. For the last arguments, see Session.run.
 
-    statement       as it is sent; for some servers, it has the values of its parameters written into it
+    statement       as it is sent; it may have the values of its parameters, or that of changes(), written into it
     once            has the tokens of writes that must be applied exactly once; None if that is off
     had_changes     whether its transaction had changes before it
     phase           how far the present attempt has come
@@ -111,6 +112,7 @@ class Sender:
         is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
         self._is_checked = not (state.unsafe or is_ordinary)
         self._has_values_in_text = False
+        self._replaced_call: tuple[str, str] | None = None  # see _write_in_changes
         self._has_lost_leader = False  # during a routine request before the statement
         self._would_commit = False  # in the present attempt
         self._requests_before = 0  # on this connection, before the statement
@@ -136,9 +138,13 @@ class Sender:
             return self._query(connection, (), ReplyTimeout(self._state.link), is_confirmed=False)
         if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
             params = self._with_many(connection, params)
+        if self._state.counters._overwritten_changes is not None and not isinstance(params, BulkWork):
+            self._write_in_changes(self._state.counters._overwritten_changes)
         result = self._prepare(connection, params)
         if result is None:
             result = self._send_wrapped(connection, params)
+        if self._replaced_call and result.columns:  # a column without an alias is named after its expression
+            result.columns = [name.replace(*self._replaced_call) for name in result.columns]
         if self._notice:
             self._state.link.listener.caveat(self._notice)
         return result
@@ -171,6 +177,18 @@ class Sender:
         self._has_values_in_text = True
         self._is_repeated = False
         return ()
+
+    def _write_in_changes(self, count: int) -> None:
+        """Replace changes() with its right value, which our COMMIT has overwritten on the server."""
+        from .counter_uses import called_by
+
+        if CHANGES in called_by(self.statement):
+            _log.debug("writing the value of changes() into the statement, because a virtual table has overwritten it")
+            expression = f"abs({count}/*changes*/)"  # after ORDER BY, a plain number would mean a column
+            sql, spelling = with_changes_replaced(self.statement.sql, expression)
+            self.statement = Statement(sql)
+            self._replaced_call = expression, spelling
+            self._is_repeated = False
 
     def _prepare(self, connection: Connection, params: Params | BulkWork) -> Result | None:
         """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
@@ -223,8 +241,6 @@ class Sender:
         self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
         if isinstance(params, BulkWork) and params.updates:
             state.declared.prepare_update(connection, statement, is_open)
-        if (answer := state.counters._own_answer(connection, statement)) is not None:
-            return answer
         self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params

@@ -28,6 +28,7 @@ from ...system.shell_command import shell_command
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.releases import HANGS_ON_CUT_RESULTS
+from ..quirks.wrong_types import is_wrong_type
 from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
@@ -79,7 +80,8 @@ class Settlement:
         # Under FAIL, a statement keeps the rows that it changed before the error. But they end with a transaction that
         # was rolled back, and so with the one that `once` puts around a single statement.
         may_stay = state.transaction.is_open if was_open else self._once is None
-        if may_stay and isinstance(verdict, IntegrityError) and statement.changes_rows and not is_taken_back:
+        is_about_a_row = isinstance(verdict, IntegrityError) or (was_open and is_wrong_type(verdict))
+        if may_stay and is_about_a_row and statement.changes_rows and not is_taken_back:
             verdict = partial_effects.with_remains(
                 verdict, statement, state.ready(), was_open, state.temporary.are_there, self._sender.kept_rows
             )
