@@ -13,12 +13,12 @@ from dataclasses import dataclass
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.status.application_health import MemberFindings, judge
 from ..cluster.status.application_members import add_states, names_in
-from ..cluster.status.health import Health
+from ..cluster.status.health import Health, first_of
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..driver import Network
-from ..wording import counted, on_one_line
+from ..wording import on_one_line
 from .context import Context
 from .database_content import read_database
 from .local_causes import add_local_causes
@@ -90,7 +90,6 @@ class Examination:
         self.health = Health(
             view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names
         )
-        self.failed_checks = len(findings.unchecked)
         self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
         self._unchecked = [*findings.unchecked, *self.tests_not_made]
         self.unchecked = list(map(on_one_line, self._unchecked))
@@ -109,15 +108,12 @@ class Examination:
             yield "not checked", ", ".join(_OPTIONAL_TESTS[text] for text in left_out)
 
     def line(self, on_terminal: bool) -> str:
-        """The state with its first problem, or else a count of the warnings and failed checks that `health` shows."""
-        health = self.health
-        parts = [health.line(may_wrap=on_terminal)]
-        warnings = sum(label == "warning" for label, _ in health.remarks(with_minor=not on_terminal))
-        if warnings and not health.problems:
-            parts.append(counted(warnings, "warning"))
-        if self.failed_checks and not health.problems:
-            parts.append(f"{counted(self.failed_checks, 'thing')} not checked")
-        return "; ".join(parts)
+        """The line of the `health`. If that has no problem, the first check that could not be made follows."""
+        line = self.health.line(may_wrap=on_terminal)
+        failed = [text for text in self._unchecked if text not in _OPTIONAL_TESTS]
+        if failed and not self.health.problems:
+            line += f"; not checked: {first_of(failed, on_terminal)}"
+        return line
 
 
 def _tests_not_made(view: View, scope: Scope, proof: QuorumCheckResult | None) -> Iterator[str]:

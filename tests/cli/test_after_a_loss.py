@@ -374,4 +374,6 @@ def test_a_database_that_a_lone_first_node_lacks_may_be_lost(fresh_cluster: Clus
     [first] = fresh_cluster(1).addresses
     with nobody() as second:
         done = within("-s", f"{first},{second}", "health", "--write", "shop")
+        [line] = within("-s", f"{first},{second}", "health", "-q").stdout.splitlines()
+    assert line == Facts("green", "lists only itself", second, "lost its data")
     assert (done.code, done.stderr) == (7, Facts("no database 'shop'", "lists only itself", "lost its data"))

@@ -44,6 +44,30 @@ def test_a_named_server_that_is_down_matters_only_beside_a_lone_first_node(count
     assert (health.state, health.warnings) == ("green", [Facts("n9.invalid:1", "lost its data")] if warns else [])
 
 
+@pytest.mark.parametrize("write_problem", ["", "a write failed"])
+def test_the_one_line_never_hides_a_lone_first_node(write_problem: str) -> None:
+    cluster = voters(1)
+    cluster.nodes[0].members[0] = ServerInfo(1, "n1.invalid:1", VOTER)
+    cluster.stranger("n9.invalid:1")
+    cluster.kill(2)
+    line = str(Health(cluster.view, {}, None, write_problem=write_problem))
+    assert line == Facts(write_problem or "green", "warning", "n9.invalid:1", "stop it before you start the others")
+
+
+def test_the_one_line_has_a_warning_unless_a_problem_is_more_urgent() -> None:
+    cluster = voters(4)
+    assert str(judge(cluster)).endswith("1 more failure; warning: 4 voters tolerate no more failures than 3")
+    cluster.kill(2)
+    assert str(judge(cluster)).endswith("n2.invalid:1 does not answer: cannot connect: connection refused")
+
+
+def test_the_one_line_does_not_hide_a_failed_write_behind_an_absent_node() -> None:
+    cluster = voters(3)
+    cluster.kill(2)
+    line = str(Health(cluster.view, {}, None, write_problem="a write failed"))
+    assert line == Facts("works", "n2.invalid:1 does not answer", "a write failed")
+
+
 def test_a_dead_voter_is_a_problem_and_so_is_a_dead_spare() -> None:
     cluster = Cluster(VOTER, VOTER, VOTER, SPARE)
     cluster.kill(2)

@@ -49,6 +49,7 @@ def test_two_majorities_always_share_a_node_and_a_smaller_one_would_not() -> Non
         (3, 1, "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"),
         (5, 5, "5 voters, 5 online, quorum 3: works, tolerates 2 more failures"),
         (5, 1, "5 voters, 1 online, quorum 3: NO QUORUM, 2 more must come back"),
+        (0, 0, "0 voters, 0 online, quorum 1: NO QUORUM, no member is a voter"),
         (1, 1, "1 voter, 1 online, quorum 1: works, tolerates 0 more failures"),
     ],
 )

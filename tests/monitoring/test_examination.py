@@ -119,8 +119,8 @@ def test_all_five_agree(machine, kind):
 
     *_, of_doctor = json.loads(machine.dqshell("doctor", "-f", "json").stdout)
     assert of_doctor["state"] == ("ok" if found["state"] == "green" else "warning")
-    assert of_doctor["found"].startswith(machine.dqshell("health", "-q").stdout.strip())
-    assert of_doctor["found"] == Facts({"problems": words, "warnings": "warning", "unchecked": "not checked"}[key])
+    assert machine.dqshell("health", "-q").stdout == f"{of_doctor['found']}\n"
+    assert of_doctor["found"] == Facts(words)
     assert line_of_the_watch(machine).replace("`", "") == of_doctor["found"].replace("`", "")
 
 

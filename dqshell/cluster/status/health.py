@@ -67,6 +67,9 @@ class Health:
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._lone_voters = [node.address for node in view.nodes if node.would_lead_alone]
         self._drains = list(_about_drained_members(view))
+        # These findings contradict a summary that says "works", so `line` never leaves them out.
+        doubts = [write_problem, *(finding.text for finding in about_lone_first_node(view))]
+        self._doubts = doubts if self.is_confirmed else []
 
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
@@ -158,18 +161,30 @@ class Health:
         return self.line()
 
     def line(self, may_wrap: bool = False) -> str:
-        """One line with the first problem. It also names the drained nodes, because the numbers still count them,
-        and those that are in danger. If the line `may_wrap`, its commands are in backticks."""
-        line = "; ".join([self.summary, *(self._with_name(drain).text for drain in self._drains)])
-        if not self._problems:
-            return line
-        first, *others = self._problems
-        text = on_one_line(first.text if first.fact is Fact.ABSENT else str(first), may_wrap)
-        line += f"; {' '.join(text.split())}"
-        if others:
-            line += f" (and {len(others)} more)"
-            line += "".join(f"; {address} must be restarted" for address in self._to_restart)
-        return line
+        """One line with the first problem, or else the first warning that is not minor.
+
+        It also names the drained nodes, because the numbers still count them, and those that are in danger. If the
+        line `may_wrap`, its commands are in backticks.
+        """
+        drains = [self._with_name(drain).text for drain in self._drains]
+        parts = [self.summary, *drains]
+        warnings = [warning for warning in self._warnings if not warning.is_minor and warning.text not in drains]
+        if self._problems:
+            problems = [one.text if one.fact is Fact.ABSENT else str(one) for one in self._problems]
+            parts.append(first_of(problems, may_wrap))
+            parts += [first_of([one.text], may_wrap) for one in self._problems[1:] if one.text in self._doubts]
+            if len(problems) > 1:
+                parts += [f"{address} must be restarted" for address in self._to_restart]
+            warnings = [warning for warning in warnings if warning.text in self._doubts]
+        if warnings:
+            parts.append(f"warning: {first_of(list(map(str, warnings)), may_wrap)}")
+        return "; ".join(parts)
+
+
+def first_of(texts: Sequence[str], may_wrap: bool) -> str:
+    """The first text on one line, and how many others there are."""
+    first = " ".join(on_one_line(texts[0], may_wrap).split())
+    return f"{first} (and {len(texts) - 1} more)" if len(texts) > 1 else first
 
 
 def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:

@@ -135,6 +135,8 @@ class Standing:
     def __str__(self) -> str:
         if self.works:
             return f"{self.counts}: works, tolerates {counted(self.tolerates, 'more failure')}"
+        if not self.voters:
+            return f"{self.counts}: NO QUORUM, no member is a voter"
         return f"{self.counts}: NO QUORUM, {-self.tolerates} more must come back"
 
 

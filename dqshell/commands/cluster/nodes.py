@@ -187,6 +187,9 @@ def health(
     For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
     the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
 
+    The line of `-q` has the first problem. If there is none, it has the first warning that is not minor, and the first
+    check that could not be made.
+
     A drained node and a mix of releases are only warnings. So a green cluster does not mean that a machine may reboot:
     ask `drain --strict` for that.
 
@@ -244,7 +247,10 @@ def health(
         return exit_code
     row = health_check.as_row(checked)
     with_minor = bool(verbose) or not console.on_terminal
-    text = [str(checked.health)] if quiet else list(health_check.in_words(checked, console.on_terminal, with_minor))
+    if quiet:
+        text = [checked.examination.line(on_terminal=False)]
+    else:
+        text = list(health_check.in_words(checked, console.on_terminal, with_minor))
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
     return Result([row], columns, text, wraps=not quiet, exit_code=exit_code)

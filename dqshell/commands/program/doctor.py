@@ -225,7 +225,7 @@ def _check_cluster(call: Call) -> Finding:
     health, line = examination.health, examination.line(call.console.is_for_a_person)
     more = f"`{shell_command('dqshell', 'health')}` tells more."
     if health.state == GREEN:
-        return Finding(OK, line, "" if line == str(health) else more)
+        return Finding(OK, line, "" if line == health.summary else more)
     if any(node.is_online for node in view.nodes):
         return Finding(WARNING, line, health.hint or more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
