@@ -79,6 +79,8 @@ class Application:
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
     has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
     keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists
+    missing_effect: ClassVar[str] = "will list it as offline"  # about a member that dqlite lacks; follows `title`
+    about_several_removals: ClassVar[str] = ""  # a sentence about what to expect if more than one member is lost
     removal_effect: ClassVar[str] = ""  # a sentence about what else the removal of a lost member deletes
 
     in_memory: ClassVar[str] = ""  # why it must restart after a restore; continues a sentence that begins with `title`
@@ -353,8 +355,11 @@ class Application:
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
         """What to do about a member that only the application lists. `nodes`: the number of dqlite's members."""
-        remove = self.how_to_remove(member.name, member.address, is_lost=True)
-        return f"{self.removal_effect} If it is gone for good, {remove}".lstrip()
+        return f"{self.removal_effect} If it is gone for good, {self.how_to_remove_missing(member, nodes)}".lstrip()
+
+    def how_to_remove_missing(self, member: Listed, nodes: int) -> str:
+        """Like `how_to_remove`, for such a member."""
+        return self.how_to_remove(member.name, member.address, is_lost=True)
 
     def how_to_forget(self, member: Listed, is_lost: bool) -> str:
         """Like `how_to_remove`, for a member that has not finished joining."""
@@ -373,6 +378,11 @@ class Application:
     def recovery_objection(self) -> str:
         """Advice if `dqshell recover` needs --force for it; "" if it does not."""
         return ""
+
+    @property
+    def recover_options(self) -> tuple[str, ...]:
+        """The options without which `dqshell recover` refuses its data."""
+        return ("--force",) if self.recovery_objection() else ()
 
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         """Why a recovery cannot give its members new addresses, and what to do instead; both "" if it can."""

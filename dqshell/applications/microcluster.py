@@ -30,7 +30,7 @@ from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
-_ROLES = ("voter", "stand-by", "spare", "PENDING")
+_ROLES = ("voter", "stand-by", "spare", "PENDING", "")  # a heartbeat empties the role of a member that dqlite lacks
 _VERSIONS = ("schema_internal", "schema_external", "api_extensions")
 _DAEMON, _TRUSTSTORE = "daemon.yaml", "truststore"
 _PATCH = "patch.global.sql"  # the daemon runs it at its start, and deletes it
@@ -60,6 +60,9 @@ class Microcluster(Application):
     manages = True
     has_heartbeats = True
     keeps_lost = True
+    missing_effect = "may refuse new members for as long as it lists that one"
+    # A removal ends with calls to all members in the truststore. If one fails, only a heartbeat cleans that.
+    about_several_removals = "Each of these removals may end with an error about a lost member, but works all the same."
 
     @property
     def transport(self) -> str:
@@ -134,11 +137,14 @@ class Microcluster(Application):
         return f"To take a member down for a while, run:\n  {self.dqshell('drain', 'NAME')}"
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
+        return f"To let it join again, or if it is gone for good, {self.how_to_remove_missing(member, nodes)}"
+
+    def how_to_remove_missing(self, member: Listed, nodes: int) -> str:
         remove = self.remove_command(member.name, member.address, is_lost=True)
         if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
             remove = f"{spare} && {remove}"
-        return f"To let it join again, or if it is gone for good, {self.how_to_run(remove, 'another member')}"
+        return self.how_to_run(remove, "another member")
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         table = _members_table(tables)
@@ -212,16 +218,11 @@ class Microcluster(Application):
                 yield NextStep(f"Write '{_address_line(member.address)}' into {_DAEMON} of {recovery.named(member)}")
 
     def steps_for_lost(self, recovery: Recovered) -> Iterator[NextStep]:
-        """Yield the removal of each lost member, with a warning about the errors that it prints.
-
-        A removal ends with calls to all other members. If one fails, only a heartbeat cleans the truststore.
-        """
         steps = list(super().steps_for_lost(recovery))
-        for step in steps[:-1]:
-            yield NextStep("Expect an error about another lost member; it works all the same. Run", step.command)
-        yield from steps[-1:]
         if len(steps) > 1:
-            yield NextStep("Wait 20 seconds, until the truststore has forgotten them, too")
+            steps[0] = NextStep(f"{self.about_several_removals} Run", steps[0].command)
+            steps.append(NextStep("Wait 20 seconds, until the truststore has forgotten them, too"))
+        yield from steps
 
 
 class _MicroCloud(Microcluster):

@@ -148,14 +148,21 @@ class MemberCheck:
             self._keep_identities(application.identities, saved, live, pairs)
         else:
             self._refuse_changed(pairs)
-        for member in unpaired:
-            if not member.is_pending and not self._has_node(member):
-                remove = application.how_to_remove(member.name, member.address, is_lost=True)
-                self._warn(
-                    f"{file} has the member {_named([member])}, which is not in this cluster. {application.title} will "
-                    f"list it as offline. To remove it with all its objects after the restore, {remove}"
-                )
+        self._warn_of_missing([member for member in unpaired if not member.is_pending and not self._has_node(member)])
         self._reloading = Reloading.after_comparing(application, self._source, saved, live)
+
+    def _warn_of_missing(self, members: Sequence[Listed]) -> None:
+        application = self._application
+        for member in members:
+            remove = application.how_to_remove_missing(member, len(self._nodes))
+            warning = (
+                f"{self._source.name} has the member {_named([member])}, which is not in this cluster. "
+                f"{application.title} {application.missing_effect}. To remove it with all its objects after the "
+                f"restore, {remove}"
+            )
+            if len(members) > 1 and member is members[-1]:
+                warning += f"\n{application.about_several_removals}"
+            self._warn(warning.rstrip())
 
     def _refuse_newer(self, saved: Roster, live: Roster) -> None:
         ours, theirs = live.release, saved.release

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ..applications import Application
 from ..data_directory.configuration import StoredMember
 from ..data_directory.damage import Finding, is_about_this_process
 from ..data_directory.description import DataDirectory
@@ -71,7 +72,9 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
         yield Diagnosis(finding, means, "Put them back. If the cluster needs a recovery anyway, that writes them, too.")
 
 
-def check_app_files(directory: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
+def check_app_files(
+    directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
+) -> Iterator[Diagnosis]:
     """Compare the files with the log. `member`: the node that the directory belongs to, if known."""
     if INFO not in directory.foreign and CLUSTER not in directory.foreign:
         return
@@ -93,7 +96,7 @@ def check_app_files(directory: DataDirectory, member: StoredMember | None, shown
             yield Diagnosis(finding, "It was not checked.", *remedy)
         else:
             if name == INFO:
-                yield from _check_info(nodes[0], directory, member, shown)
+                yield from _check_info(nodes[0], directory, member, shown, application)
             elif directory.members and not _lists_a_member(nodes, directory.members):
                 finding = Finding(name, "contradiction", "it lists the address of no member that the log has")
                 yield Diagnosis(finding, "The program finds no leader.", *remedy)
@@ -104,7 +107,9 @@ def _lists_a_member(nodes: Sequence[_Node], members: Sequence[StoredMember]) -> 
     return any(member.address in addresses for member in members)
 
 
-def _check_info(node: _Node, directory: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
+def _check_info(
+    node: _Node, directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
+) -> Iterator[Diagnosis]:
     """Compare `node`, which is the content of info.yaml, and the file join with the members in the log."""
     listed = next((stored for stored in directory.members if stored.id == node.id), None)
     if listed and JOIN in directory.foreign:
@@ -123,21 +128,22 @@ def _check_info(node: _Node, directory: DataDirectory, member: StoredMember | No
         if len(directory.members) == 1:
             words = ["recover", shown, "--keep", listed.address, "--move", f"{listed.address}={node.address}"]
             advice += " If it has, stop it, and run on this machine:"
-            yield Diagnosis(finding, means, advice, [shell_command("dqshell", *words)])
+            recover = shell_command("dqshell", *words, *application.recover_options)
+            yield Diagnosis(finding, means, advice, [application.recover_command(directory.path) or recover])
         else:
             advice += (
                 " If a recovery on another machine has recorded the move, just start it. If the others have a leader, "
-                f"remove the node, and add it again. Otherwise, {how_to_move(directory.members)}."
+                f"remove the node, and add it again. Otherwise, {how_to_move(directory.members, application)}."
             )
             yield Diagnosis(finding, means, advice)
 
 
-def how_to_move(members: Sequence[StoredMember], options: Sequence[str] = ()) -> str:
+def how_to_move(members: Sequence[StoredMember], application: Application) -> str:
     """The advice for several members, of which any may have a new address, without a capital and a full stop."""
     addresses = sorted(member.address for member in members)
     spares = [member.address for member in members if member.role == SPARE]
     moves = [word for number, old in enumerate(addresses, 1) for word in ("--move", f"{old}=NEW_ADDRESS{number}")]
-    recover = how_to_recover(addresses, spares, [*moves, *options])
+    recover = how_to_recover(addresses, spares, moves, application)
     return f"{recover}. For a member that has not moved, fill in its old address"
 
 

@@ -181,13 +181,12 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
     if command := application.recover_command(inspection.place.path):
         return f"{first} Otherwise, stop all members, and run this only on the one with the newest data:\n  {command}"
     members = inspection.directory.members
-    force = ["--force"] if application.recovery_objection() else []
     if not members:
         return "Or run this check on the machine of a voter, because this node has no data."
     if len(members) == 1:
-        words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS", *force]
-        return f"Or stop it, and on this machine run:\n  {application.dqshell(*words)}"
-    return f"{first} Otherwise, {how_to_move(members, force)}."
+        words = ["recover", inspection.place.shown, "--keep", address, "--move", f"{address}=NEW_ADDRESS"]
+        return f"Or stop it, and on this machine run:\n  {application.dqshell(*words, *application.recover_options)}"
+    return f"{first} Otherwise, {how_to_move(members, application)}."
 
 
 def _about_the_process(inspection: Inspection, application: Application, view: View, address: str) -> Finding:

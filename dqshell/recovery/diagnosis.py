@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from ..applications import Application
 from ..cluster.status.quorum import majority
 from ..data_directory.configuration import StoredMember
 from ..data_directory.damage import DELETED, Finding, entries
@@ -71,10 +72,13 @@ class Diagnosis:
 class Diagnostician:
     """Explains the damage to one directory, whose files it reads again. Its methods raise OSError."""
 
-    def __init__(self, directory: DataDirectory, member: StoredMember | None, shown: str) -> None:
+    def __init__(
+        self, directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
+    ) -> None:
         self._directory = directory
         self._member = member  # the node that the directory belongs to, if known
         self._shown = shown  # the directory as the user wrote it
+        self._application = application
         self._id = member.id if member else 0
         self._in_log = {segment.file for segment in directory.segments}
         self._dropped = {dropped.file: dropped for dropped in directory.dropped}
@@ -115,7 +119,8 @@ class Diagnostician:
     def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory."""
         condition = ""
-        if self._directory.has_all_pages and self._directory.members:
+        has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
+        if self._directory.has_all_pages and self._directory.members and not has_own_recovery:
             if len(self._directory.members) > 1:  # the machines of the others may print the same
                 condition = (
                     " If other nodes still have data, recover only once, on one machine: add copies of their "
@@ -123,7 +128,8 @@ class Diagnostician:
                 )
             goal = "continue with all that can be read"
             address = self._member.address if self._member else "ADDRESS"
-            command = shell_command("dqshell", "recover", self._shown, "--keep", address)
+            options = self._application.recover_options
+            command = shell_command("dqshell", "recover", self._shown, "--keep", address, *options)
         else:  # recover would refuse
             goal = "save what can be read"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)

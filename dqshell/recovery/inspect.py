@@ -84,12 +84,12 @@ def inspect(
         left_behind = why_left_behind(place.files, owner, directory.members)
         if member and left_behind and member.id in owner.roles:
             member = replace(member, role=SPARE)
-        diagnostician = Diagnostician(directory, member, place.shown)
+        application = application_of(owner, directory, place.shown, cluster)
+        diagnostician = Diagnostician(directory, member, place.shown, application)
         damage = diagnostician.diagnose_all()
         start = diagnostician.start
     directory.files = place.files  # those of `steady` are closed now
-    damage += check_app_files(directory, member, place.shown)
-    application = application_of(owner, directory, place.shown, cluster)
+    damage += check_app_files(directory, member, place.shown, application)
     damage += _check_start(application, place.files)
     notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)

@@ -82,6 +82,13 @@ def test_members_of_only_one_list_are_named(microcluster):
     assert (metrics["dqlite_healthy"], metrics["dqlite_product_members_mismatched"]) == (0, 2)
 
 
+def test_a_member_whose_role_a_heartbeat_has_emptied_is_still_missed(microcluster):
+    sql = "INSERT INTO core_cluster_members (name, address, certificate, role) VALUES ('m4', ?, '', '')"
+    microcluster.run(sql, GHOST)
+    [problem] = microcluster.health()["problems"]
+    assert re.search(rf"m4 \({GHOST}\), but dqlite does not.* cluster remove --force m4$", problem)
+
+
 def test_a_pending_member_is_one_problem(microcluster):
     sql = "INSERT INTO core_cluster_members (name, address, certificate, role, schema_external) VALUES (?, ?, '', ?, 1)"
     microcluster.run(sql, "new one", GHOST, "PENDING")

@@ -11,6 +11,8 @@ from dqshell.driver import Connection, Session
 from dqshell.output.console import Console
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
+from tests.facts import Facts
+from tests.screens.commands import command_in
 
 LXD = """
 CREATE TABLE schema (version); INSERT INTO schema VALUES (60);
@@ -213,6 +215,16 @@ def test_microcluster_takes_only_a_backup_of_its_present_members(scene, addresse
         said = scene.restore(f"{sql} {change} WHERE id = 1;", code=7)
         assert f"m1 ({addresses[1]})" in said
         assert "not tested" in said
+
+
+def test_the_last_member_of_microcluster_can_remove_another_only_if_dqlite_lists_that(fresh_cluster, tmp_path):
+    scene = Scene(fresh_cluster(1).addresses, tmp_path)
+    sql = f"""CREATE TABLE core_cluster_members (id INTEGER PRIMARY KEY, name, address, role, certificate);
+        INSERT INTO core_cluster_members VALUES (1, 'm1', '{scene.addresses[0]}', 'voter', 'PEM');"""
+    scene.has(sql)
+    said = scene.restore(f"{sql} INSERT INTO core_cluster_members VALUES (2, 'm2', 'm2.invalid:1', 'voter', 'PEM');")
+    add, remove = command_in(said, "cluster remove").split(" && ")
+    assert (add, remove) == (Facts("dqshell add", "m2.invalid:1"), Facts("cluster remove --force m2"))
 
 
 def test_juju_takes_only_a_backup_of_its_present_members(fresh_cluster, tmp_path):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from ...applications import PLAIN
 from ...driver import SPARE, VOTER, ServerInfo, role_name
 from ...driver.routing.advice.conflicts import conflict
 from ...driver.routing.advice.finding import Fact, Finding
@@ -104,7 +105,9 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
 def _how_to_list_anew(node: Node, old: str, view: View) -> str:
     # No request changes an address. But if other nodes exist, the node can be removed and added.
     if len(node.members) == 1:
-        recover = remote_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
+        application = view.application or PLAIN
+        words = ["recover", "DIR", "--keep", old, "--move", f"{old}={node.address}", *application.recover_options]
+        recover = application.recover_command("") or remote_command("dqshell", *words)
         return f"Stop it, run `{recover}` on its machine, and start it again"
     remove = shell_command("dqshell", "remove", old)
     return f"Run `{remove}`, then `{_add_command(node, hex(node.id or 0), node.role, view)}`"

@@ -9,17 +9,60 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ....applications import PROFILES, by_name
-from ....system.shell_command import GIVEN, shell_command
+from ....applications import PLAIN, PROFILES, Application, by_name, by_transport
+from ....system.shell_command import GIVEN, remote_command, shell_command
 from ....wording import listed
 
 
-def how_to_recover(remaining: Collection[str], spares: Collection[str] = (), options: Sequence[str] = ()) -> str:
-    """The advice, without a capital and a full stop. The data of `spares` is used only if there is no other."""
-    name = GIVEN.values.get("cluster")
-    cluster = ["-C", name] if name else []  # it has the certificates with which `recover` asks the others
+def how_to_recover(
+    remaining: Collection[str],
+    spares: Collection[str] = (),
+    options: Sequence[str] = (),
+    application: Application | None = None,
+) -> str:
+    """The advice, without a capital and a full stop. The data of `spares` is used only if there is no other.
+
+    `application`: whose data it is, if the files tell. Otherwise, the settings of the chosen cluster do.
+    """
+    application = application or _chosen_application()
     sources = sorted(set(remaining).difference(spares) or remaining)
     kept = [*sources, *sorted(set(remaining).difference(sources))]
+    if advice := _with_own_tool(application, kept, sources):
+        return advice
+    advice = _with_dqshell(application, kept, sources, [*options, *application.recover_options])
+    if application.recover_options:
+        advice += (
+            f". For {application.title}, the recovery must be forced. Its safety checks then only warn, so read the "
+            "plan before you confirm"
+        )
+    return advice
+
+
+def _chosen_application() -> Application:
+    chosen = GIVEN.values.get("settings")
+    if chosen is None:
+        return by_name(GIVEN.values.get("cluster")) or PLAIN
+    return by_name(chosen.name) or by_transport(chosen.text("transport") or "") or PLAIN
+
+
+def _with_own_tool(application: Application, kept: Sequence[str], sources: Sequence[str]) -> str:
+    """The advice if the application has a command of its own for a recovery; otherwise ""."""
+    command = application.recover_command("")
+    if not command:
+        return ""
+    stop = f"stop {listed(kept) if kept else 'the others'}"
+    if len(sources) == 1:
+        return f"{stop}, and run `{command}` only once, on the machine of {sources[0]}"
+    inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
+    return (
+        f"{stop}, and compare copies of their data with `{inspect}`. Then run `{command}` only once, on the machine "
+        "with the newest data"
+    )
+
+
+def _with_dqshell(application: Application, kept: Sequence[str], sources: Sequence[str], options: Sequence[str]) -> str:
+    name = GIVEN.values.get("cluster")
+    cluster = ["-C", name] if name else []  # it has the certificates with which `recover` asks the others
 
     def recover(*directories: str) -> str:
         keep = ",".join(kept) or "NODE,NODE"
@@ -33,8 +76,7 @@ def how_to_recover(remaining: Collection[str], spares: Collection[str] = (), opt
         where = "on its machine" if len(kept) == 1 else f"only once, on the machine of {sources[0]}"
         return f"stop {listed(kept)}, and run `{command}` {where}"
     directories = [f"DIR{number}" for number in range(1, len(sources) + 1)]
-    application = by_name(name)
-    data = "the folder around the data directory" if application and application.beside else "the data"
+    data = "the folder around the data directory" if application.beside else "the data"
     return (
         f"stop {listed(kept)}, and recover only once, on the machine of {sources[0]}. {directories[0]} is its data "
         f"directory. Copy {data} of {listed(sources[1:])} to that machine as {listed(directories[1:])}, and run "
