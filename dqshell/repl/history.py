@@ -18,6 +18,7 @@ from prompt_toolkit.search import SearchState
 from ..errors import reason_of
 from ..output.report import without_keys
 from ..system import directories, small_files
+from ..system.locale_text import from_locale
 
 _MAX_ENTRY_CHARACTERS = 1 << 16  # characters of an entry in the file, because every key searches all entries
 # Bytes that are read, from the end: some 10,000 entries. A search takes 5 µs for each, and a key starts several.
@@ -72,7 +73,7 @@ class InputHistory(History):
         """Add an entry to the file, if it may be there. Returns whether it is."""
         if len(entry) > _MAX_ENTRY_CHARACTERS or without_keys(entry) != entry:
             return False
-        lines = "".join(f"+{line}\n" for line in entry.split("\n"))
+        lines = "".join(f"+{line}\n" for line in from_locale(entry).split("\n"))
         self.add(f"\n# {datetime.now()}\n{lines}")
         return bool(self.path) and self._kept()
 

@@ -21,6 +21,7 @@ from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
+from ..system.locale_text import from_locale
 from ..wording import listed, plural
 from .script import DotCommand, Script
 from .unquoted_values import unquoted_value
@@ -45,6 +46,7 @@ class Parameters:
 
     def give(self, name: str, text: str) -> None:
         """Set a value from `--param`. The name may end with `:text` or `:null`, which decides what the value is."""
+        text = from_locale(text)
         bare, _, kind = name.rpartition(":")
         if bare:
             self._values[bare] = text if kind == "text" else None
@@ -57,6 +59,7 @@ class Parameters:
         Raises Error if the text is clearly meant as an expression, and has no value. As a text, it would compare as
         greater than any number.
         """
+        text = from_locale(text)
         known, value = literal(text)
         if not known:
             value = self._evaluate(name, text, session)

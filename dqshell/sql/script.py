@@ -12,6 +12,7 @@ from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, Un
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import raise_if_interrupted
+from ..system.locale_text import command_from_locale, from_locale
 from . import script_file
 
 if TYPE_CHECKING:
@@ -121,7 +122,7 @@ class Script:
                 raise UnreadableScript(f"a dot-command of more than {script_file.PIECE_BYTES >> 20} MiB", line)
             command = command.strip()
             if command[0] != "#":  # a comment, as in sqlite3
-                yield DotCommand(command, line)
+                yield DotCommand(command_from_locale(command), line)
             begin = end
             if text.startswith("\n", end):  # the splitter is fastest for text that begins with a statement
                 begin += 1
@@ -130,7 +131,7 @@ class Script:
 
     def _split(self, text: str) -> Iterator[SplitStatement]:
         was_begun, first_line = self._splitter.begun, self._splitter.line
-        statements = self._splitter.feed(text)
+        statements = self._splitter.feed(from_locale(text))
         if "ROLLBACK; --" in text:
             _mark_failed_dumps(statements, text, first_line)
         if _UNISTR in text:
