@@ -5,6 +5,7 @@
     pages          the pages of its databases, from a snapshot and the log
     header         the fields in the first page of a database
     log            the entries of a series of segments
+    tail           the transactions that a running node appends
     chain          which segments form the log, also if some overlap
     repeats        open segments that repeat entries of the log
     stale          open segments of an older copy, for readers of the log alone

@@ -100,6 +100,14 @@ def may_be_segment(head: bytes) -> bool:
 def read_batch(source: ByteSource, offset: int) -> Batch:
     """Read the batch at this offset. Raises Damaged: CutOff if the file ends too early, DamagedBatch if only its data
     is damaged."""
+    batch = read_batch_header(source, offset)
+    if source.checksum(offset + _PREAMBLE.size + batch.count * _HEADER.size, batch.end) != batch.crc:
+        raise DamagedBatch("the checksum of a batch's data is wrong", batch)
+    return batch
+
+
+def read_batch_header(source: ByteSource, offset: int) -> Batch:
+    """As `read_batch`, but the data is neither read nor checked."""
     header_crc, data_crc, count = _PREAMBLE.unpack(source.read(offset, _PREAMBLE.size))
     if not 0 < count <= MAX_BATCH_ENTRIES:
         raise Damaged(f"a batch of {count} entries", offset)
@@ -111,10 +119,7 @@ def read_batch(source: ByteSource, offset: int) -> Batch:
     if end > source.size:
         missing = end - source.size
         raise CutOff(f"the file ends {missing} bytes before the end of the batch that begins here", offset, missing)
-    batch = Batch(offset, headers, end, data_crc)
-    if source.checksum(data_offset, end) != data_crc:
-        raise DamagedBatch("the checksum of a batch's data is wrong", batch)
-    return batch
+    return Batch(offset, headers, end, data_crc)
 
 
 def goes_on(source: ByteSource, offset: int) -> bool:
