@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from time import time
 
 from ..cluster.status.health_findings import HealthFindings
@@ -17,7 +18,14 @@ from ..driver.routing.advice.finding import Finding
 from ..errors import Error, Interrupted
 from ..recovery.data_owner import Owner
 from ..recovery.disk import disk_faults, dropped_files, emptied_files
-from ..recovery.local_directories import likely_directories, names_its_node, owner_at, why_left_behind_at
+from ..recovery.local_directories import (
+    directory_of_application,
+    folder_of_servers,
+    likely_directories,
+    names_its_node,
+    owner_at,
+    why_left_behind_at,
+)
 from ..system.atomic_file import explained
 from ..system.shell_command import shell_command
 from .context import Context
@@ -41,9 +49,20 @@ def add_local_faults(findings: HealthFindings, context: Context, view: View, sco
             findings.unchecked.append(text)
 
 
+def own_node(view: View, servers: str, directory: str | None) -> Node | None:
+    """The member that `directory` or the folder of the cluster.yaml names, or else the only one on this machine."""
+    path = directory or folder_of_servers(servers)
+    address = ""
+    with suppress(OSError):
+        address = owner_at(path).address if path else ""
+    named = [one for one in view.nodes if address and address in (one.address, one.listed_as)]
+    found = [one for one in named if not view.runs_elsewhere(one, path)] or view.on_this_machine()
+    return found[0] if len(found) == 1 else None
+
+
 def _named_directories(view: View, directory: str | None) -> list[str]:
     if directory is None:
-        return [path for path in [_directory_of_application(view)] if os.path.isdir(path)]
+        return [path for path in [directory_of_application(view)] if os.path.isdir(path)]
     if names_its_node(directory):  # a node that has not joined may have no other files
         return [directory]
     if os.path.isfile(directory):  # an archive
@@ -54,15 +73,10 @@ def _named_directories(view: View, directory: str | None) -> list[str]:
         return [place.path for place in places if place.path]
 
 
-def _directory_of_application(view: View) -> str:
-    application = view.application
-    return application.data_directory(application.home) if application is not None and application.home else ""
-
-
 def _restart_command(view: View, directory: str) -> str:
     """The sentences with the command; "" unless the directory is that of the selected application."""
     application = view.application
-    if application is None or directory != _directory_of_application(view):
+    if application is None or directory != directory_of_application(view):
         return ""
     return application.service(directory).restart_advice("For the restart, on this machine run")
 
@@ -120,7 +134,7 @@ def _add_faults(
 
 def _add_clone(findings: HealthFindings, view: View, node: Node, directory: str) -> None:
     fact = f"{directory} belongs to {node.address}, which answers from another machine"
-    if directory == _directory_of_application(view):
+    if directory == directory_of_application(view):
         step = (
             "Stop the application on this machine, move its data aside, and install it anew before it joins. Do not "
             "let it leave the cluster: that would remove the original."

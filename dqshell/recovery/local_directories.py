@@ -6,6 +6,7 @@ import os
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 
+from ..cluster.status.node import View
 from ..data_directory.files import Folder
 from ..data_directory.names import LOCK
 from ..driver import ServerInfo
@@ -16,9 +17,20 @@ from .spares import why_left_behind
 def likely_directories(servers: str) -> list[str]:
     """That of the cluster.yaml in `servers`, and those of running nodes. They may belong to any cluster."""
     found = list(_locked_directories())
-    if servers.startswith("file://"):
-        found.append(os.path.dirname(os.path.realpath(servers.removeprefix("file://"))))
+    if folder := folder_of_servers(servers):
+        found.append(folder)
     return [directory for directory in dict.fromkeys(found) if names_its_node(directory)]
+
+
+def folder_of_servers(servers: str) -> str:
+    """That of the cluster.yaml in `servers`; "" if they are addresses."""
+    return os.path.dirname(os.path.realpath(servers.removeprefix("file://"))) if servers.startswith("file://") else ""
+
+
+def directory_of_application(view: View) -> str:
+    """That of the selected application on this machine; "" if its files here are not used."""
+    application = view.application
+    return application.data_directory(application.home) if application is not None and application.home else ""
 
 
 def names_its_node(directory: str) -> bool:
