@@ -37,7 +37,7 @@ MAY_IMPORT = {
     },
     "monitoring": {
         *("kube", "history", "output", "render", "sandbox", "backups", "recovery", "cluster", "applications", "driver"),
-        *("config", "system"),
+        *("data_directory", "config", "system"),
     },
     "kube": {"history", "render", "backups", "recovery", "cluster", "applications", "driver", "system"},
     "import_export": {"sql", "output", "render", "backups", "cluster", "applications", "driver", "config", "system"},

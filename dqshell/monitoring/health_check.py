@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass
 
 from ..cluster.leadership.quorum_check import check_all, in_turn
@@ -26,7 +27,10 @@ from ..output.console import Console
 from ..output.question import confirm_plan
 from .context import Context
 from .examination import Examination, gather
+from .local_write import LocalWrite
 from .scope import Scope
+
+_LOCAL_WRITE_WAIT_SECONDS = 2.0
 
 
 @dataclass
@@ -40,6 +44,8 @@ class Request:
     has_advice          the verdict has the next step. Without a leader, that depends on the directory after all
     application_database    the database with an application's tables; see Scope
     write_to            the database for a test write
+    watches_log         see whether this machine's node stores that write
+    log_wait            the seconds for that, if the user has given them
     until_green         wait for every problem to end, and not only for an election
     """
 
@@ -50,6 +56,8 @@ class Request:
     has_advice: bool = True
     application_database: str | None = None
     write_to: str | None = None
+    watches_log: bool = False
+    log_wait: float | None = None
     until_green: bool = False
 
 
@@ -61,6 +69,7 @@ class Checked:
     examination: Examination
     proof: QuorumCheckResult | None
     write_time: float | None
+    local_write: LocalWrite | None
 
     @property
     def health(self) -> Health:
@@ -92,11 +101,18 @@ def check(context: Context, target: Target, request: Request) -> Checked:
 
     write_time: float | None = None
     write_problem = ""
+    local = None
     if request.write_to:
         known = context.known_databases()
-        write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly, known)
-        if write_problem:
-            write_time = None
+        with closing(LocalWrite(context, request.write_to)) as local:
+            if request.watches_log:
+                local.watch(view, request.directory)
+            write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly, known)
+            if write_problem:
+                write_time = None
+            else:
+                seconds = request.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)
+                gathered.findings.extend(local.wait(write_time, seconds))
 
     proof = None
     if request.prove and view.leader_is_confirmed:
@@ -112,7 +128,7 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         write_problem=write_problem,
         proof=proof,
     )
-    return Checked(request, examination, proof, write_time)
+    return Checked(request, examination, proof, write_time, local)
 
 
 def _look_until_green(context: Context, target: Target, request: Request) -> tuple[View, float]:
@@ -180,7 +196,10 @@ def in_words(checked: Checked, on_terminal: bool, with_minor: bool) -> Iterator[
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     if checked.write_time is not None:
-        yield f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms"
+        text = f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms"
+        if (local := checked.local_write) and local.is_stored:
+            text += f"; the node of this machine, {local.address}, stored it within {local.milliseconds:.0f} ms"
+        yield text
 
 
 def as_row(checked: Checked) -> dict[str, object]:

@@ -38,7 +38,7 @@ def test_no_command_opens_another_database(mixed, tmp_path, monkeypatch):
         (["compare", "app"], 0, "has the same data"),
         (["backup", "app", copy, "--node", new], 0, new),
         (["undrain", "--yes", old, "app"], 0, "is a voter and has caught up"),
-        (["undrain", "--yes", new, "app"], 0, f"not checked: whether {new} has caught up"),
+        (["undrain", "--yes", new, "app"], 0, "is a voter and has caught up"),
         (["undrain", "--yes", new, "typo"], 1, "no database"),
         (["health", "--write", "typo"], 7, "no database"),
         (["transfer", "-v", "--yes", new], 0, f"not checked: whether {new} serves clients"),

@@ -405,14 +405,15 @@ def test_without_a_wait_a_search_ends_when_each_node_was_asked() -> None:
 def test_the_json_of_health_tells_whether_the_write_succeeded(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(command_target, "SHORTEST_WAIT_SECONDS", 0.0)
 
-    def last_field(*words: str) -> object:
+    def write_field(*words: str) -> object:
         [row] = json.loads(within("-s", f"dqlite://{site.servers}?busy_timeout=0", "health", "-fjson", *words).stdout)
+        assert row.popitem() == ("local_write", None)
         return row.popitem()
 
-    assert last_field() == ("write_succeeded", None)
-    assert last_field("--write", "d") == ("write_succeeded", True)
+    assert write_field() == ("write_succeeded", None)
+    assert write_field("--write", "d") == ("write_succeeded", True)
     with Session(site.addresses, "d") as writer:
         writer.run("BEGIN IMMEDIATE")
-        assert last_field("--write", "d") == ("write_succeeded", False)
+        assert write_field("--write", "d") == ("write_succeeded", False)
         writer.run("ROLLBACK")
     assert "write_succeeded" not in within("-s", site.servers, "health", "--write", "d", "-f", "csv", "-H").stdout

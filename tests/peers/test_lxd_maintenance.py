@@ -1,4 +1,7 @@
-"""Rolling restarts of a real LXD, whose members are evacuated, or are in the middle of an upgrade."""
+"""Drains and rolling restarts of a real LXD, also of members that are evacuated, or in the middle of an upgrade."""
+
+import json
+import signal
 
 import pytest
 
@@ -67,3 +70,24 @@ def test_no_member_waits_for_the_release_of_an_evacuated_one(members, tmp_path):
     done = machines.rolling_restart("-C", "lxd", "--no-proof", "m2", LXD_DIR=str(members.running[1].home))
     assert (done.code, "no requests" in done.stderr) == (0, False), done
     lxc(members.running[2], "profile", "list")
+
+
+def test_the_log_of_the_member_on_this_machine_shows_whether_it_has_caught_up(members):
+    def local_write(*words):
+        return json.loads(members.dqshell("health", "--write", "-f", "json", *words, on=2).stdout)[0]["local_write"]
+
+    assert members.dqshell("drain", "--yes", "self", on=2).code == 0
+    members.restart(2)
+    done = members.dqshell("undrain", "--yes", "--wait", "60", "self", on=2)  # LXD 6 has to give the vote back first
+    assert (done.code, done.stdout) == (0, Facts("is a voter and has caught up")), done
+
+    wait_until(members.can_lose_a_member, "LXD is not green")
+    assert members.dqshell("transfer", "--yes", "m1").code == 0
+    done = members.dqshell("undrain", "-v", "--yes", "--wait", "60", "self", on=2)
+    assert (done.code, done.stdout, done.stderr) == (0, Facts("has caught up"), Facts("test write")), done
+    assert local_write("--wait", "60")["stored"] is True
+
+    members.running[2].process.send_signal(signal.SIGSTOP)
+    assert local_write("--wait", "8") == {"node": members.running[2].address, "stored": False, "ms": None}
+    members.running[2].process.send_signal(signal.SIGCONT)
+    lxc(members.running[1], "profile", "create", "later")

@@ -13,11 +13,11 @@ from ..planning import drain_records
 from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
 from ..readiness.application import wait_for_heartbeat, wait_for_voters
-from ..readiness.catch_up import wait_until_caught_up
 from ..status.drain_marker import read_marker
 from ..status.kept_connections import borrow
 from ..status.quorum import Member
 from ..status.survey import wait_until_followed
+from .catch_up_check import CatchUpCheck
 
 _log = Logger(__name__)
 
@@ -56,7 +56,7 @@ class Undrain:
     marker         the drain marker that the node still has, or None
     is_early       the node has not restarted since it was drained
     unaware        voters whose application may not know that they vote, and whose vote cannot be taken back
-    has_caught_up  whether that is certain afterwards, because it leads, gets its vote back, or was seen to
+    has_caught_up  True if it leads, gets its vote back, or was seen to; False if it was seen to lag; otherwise None
     """
 
     def __init__(
@@ -84,7 +84,7 @@ class Undrain:
             self.plan = self._take_votes_back(roles)
         self.role = next(member.role for member in self.plan.after if member.id == node.id)
         # The leader confirms a promotion only when the node has everything.
-        self.has_caught_up = node.leads or (self.role == VOTER and node.role != VOTER)
+        self.has_caught_up: bool | None = node.leads or (self.role == VOTER and node.role != VOTER) or None
 
     def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
         """Reverse a drain by an earlier version, which has changed roles without the application's knowledge.
@@ -115,10 +115,10 @@ class Undrain:
         """Whether only a test write can show that the node has caught up. A spare gets no data at all."""
         return not self.has_caught_up and self.role != SPARE
 
-    def carry_out(self, admin: Administrator, database: str | None = None, awaits_application: bool = False) -> None:
+    def carry_out(self, admin: Administrator, check: CatchUpCheck | None, awaits_application: bool = False) -> None:
         """Raises as `change.carry_out` does.
 
-        `database`: where to make a test write; None for none. `awaits_application`: wait until that is back, too.
+        `check`: None for no test write. `awaits_application`: wait until that is back, too.
         """
         address = self.node.address
         _log.info("undraining %s", address)
@@ -131,9 +131,8 @@ class Undrain:
                 wait_for_heartbeat(address, admin.target, admin.listener)
             if self.node.is_managed and self.role != _role_before(self.node, self.record):
                 wait_for_voters(admin.target, admin.listener)
-            if database is not None:
-                wait_until_caught_up(address, database, admin.target, admin.listener)
-                self.has_caught_up = True
+            if check is not None:
+                self.has_caught_up = check.run(admin.target, admin.listener)
         if not self.plan.steps:
             self._restore_weight(admin)  # last, so that the node stays drained if it does not catch up
         if self.record is not None:

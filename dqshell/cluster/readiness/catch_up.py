@@ -2,8 +2,8 @@
 
 No request tells how far a node is. But nodes apply the log in order, so one that has a test write has everything that
 was committed before, in any database. The test write raises the schema version of a database that exists. That changes
-no row and no table, is safe on all releases, and leaves nothing to clean up. It shows in the node's copy of the
-database.
+no row and no table, is safe on all releases, and leaves nothing to clean up. It shows in the node's log, which
+can be read on its machine, and in its copy of the database, which it sends on request.
 
 A database of our own would be cheaper to copy, but it would stay in the log, and ruin any member that runs an older
 release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELETE).
@@ -12,11 +12,13 @@ release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELET
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from functools import partial
 
 from ...data_directory.damage import Damaged
 from ...data_directory.header import HEADER_SIZE, SCHEMA_VERSION_OFFSET
 from ...data_directory.pages import read_wal
+from ...data_directory.tail import LogTail
 from ...driver import Listener, Session
 from ...driver.node.crashes import may_ask_another, suspected
 from ...driver.quirks.releases import CRASHES_ON_DUMP, identify
@@ -56,14 +58,19 @@ def about_test_write(database: str) -> str:
     return f"the schema version of {database!r} is counted up; no row and no table changes"
 
 
-def why_unsafe(address: str, database: str, target: Target, listener: Listener) -> str:
-    """Why the node must not be asked for a copy while it may lag; "" if it may be. Raises DatabaseError."""
+def may_crash_on_copy(address: str, target: Target) -> bool:
     try:
         with target.network.connect(address) as connection:
-            if not identify(connection).may(CRASHES_ON_DUMP):
-                return ""
+            return identify(connection).may(CRASHES_ON_DUMP)
     except DatabaseError as error:
         _log.debug("%s does not tell its release, so it may have any: %s", address, error.for_log)
+        return True
+
+
+def why_unsafe(address: str, database: str, target: Target, listener: Listener) -> str:
+    """Why the node must not be asked for a copy while it may lag; "" if it may be. Raises DatabaseError."""
+    if not may_crash_on_copy(address, target):
+        return ""
     with target.session(database, listener, readonly=True, create=True) as session:
         shape = Shape.from_row(session.run(SHAPE).fetchall()[0])
     if shape.has_never_shrunk:
@@ -98,19 +105,46 @@ def wait_until_caught_up(
             said = error.message
         took = clock.monotonic() - begun
         if not countdown.keep_waiting(f"waiting for {address} to catch up"):
-            raise TimedOut(
-                f"after {target.patience:g} s {address} has not caught up: {said}",
-                advice="The node keeps catching up by itself; --wait allows more time.",
-            )
+            raise not_caught_up(address, target, said)
         countdown.pause(_PAUSE_TO_COPY_RATIO * took)
+
+
+def has_stored_test_write(address: str, database: str, directory: str, target: Target, listener: Listener) -> bool:
+    """Wait until the log in the node's `directory` has everything that is committed now. False if the time is up.
+
+    Only what arrives from now on counts: a former leader may hold an uncommitted write with the same version. A write
+    that may have come in a snapshot is repeated, because reading that could take minutes.
+    Raises NoTestWrite, NoLeader, OSError.
+    """
+    with closing(LogTail(directory, database)) as tail:
+        written = {_make_test_write(database, target, listener)[0]}
+        countdown = Countdown(target.patience, listener)
+        while not any(one.pages == {1} and _version_in(one.header) in written for one in tail.read()):
+            if not countdown.keep_waiting(f"waiting for {address} to catch up"):
+                return False
+            if tail.has_gap:
+                written.add(_make_test_write(database, target, listener)[0])
+    _log.info("%s has stored the test write, so it has caught up", address)
+    listener.waiting("")
+    return True
+
+
+def not_caught_up(address: str, target: Target, why: str) -> TimedOut:
+    return TimedOut(
+        f"after {target.patience:g} s {address} has not caught up: {why}",
+        advice="The node keeps catching up by itself; --wait allows more time.",
+    )
 
 
 def has_version(first_page: bytes, version: int) -> bool:
     """Whether a database has this schema version, or a later one."""
     if len(first_page) < HEADER_SIZE:
         return False
-    found = int.from_bytes(first_page[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4], "big")
-    return (found - version) % _SCHEMA_VERSION_MODULUS < _SCHEMA_VERSION_MODULUS // 2
+    return (_version_in(first_page) - version) % _SCHEMA_VERSION_MODULUS < _SCHEMA_VERSION_MODULUS // 2
+
+
+def _version_in(header: bytes) -> int:
+    return int.from_bytes(header[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4], "big")
 
 
 def _make_test_write(database: str, target: Target, listener: Listener) -> tuple[int, Shape]:

@@ -9,6 +9,13 @@ import click
 
 from ...cluster.maintenance import drain as draining
 from ...cluster.maintenance import reboot_gate
+from ...cluster.maintenance.catch_up_check import (
+    CatchUpCheck,
+    choose_check,
+    how_to_check,
+    needs_only_database,
+    not_checked,
+)
 from ...cluster.maintenance.rolling.resume import give_up, stopped_at
 from ...cluster.maintenance.rolling.state import Phase, RunState, is_running
 from ...cluster.maintenance.undrain import Undrain, wait_until_back
@@ -19,7 +26,7 @@ from ...cluster.planning.approval import Scope
 from ...cluster.planning.drain_records import DrainRecord
 from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import AssignStep, Members, Plan
-from ...cluster.readiness.catch_up import about_test_write, why_unsafe
+from ...cluster.readiness.catch_up import about_test_write
 from ...cluster.readiness.upgrade import Versions
 from ...cluster.status.drain_marker import DrainMarker
 from ...cluster.status.quorum import Member, Standing
@@ -219,8 +226,9 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     machine may still be shutting down.
 
     If NODE stayed a voter, only a test write can show that it has caught up. dqshell raises the schema version of
-    DATABASE (by default the configured one), and waits until NODE's copy has it. If no database is named or configured,
-    or if asking for a copy may crash the node, the test is skipped, with a notice.
+    DATABASE (by default the configured one). On NODE's machine, it waits until that write is in NODE's log. Elsewhere,
+    it asks NODE for a copy of the database. If that may crash the node, or if no database is named or configured, the
+    test is skipped, with a notice.
     """
     if database is None and not call.readonly and call.has_database():
         database = call.database
@@ -229,8 +237,9 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     node = member(view, members, wanted)
     stopped = stopped_at(node, members)
     back = _decide_undrain(operator, node, members, stopped)
-    tested = _database_for_test_write(operator, back, database)
-    _show_undrain(operator, back, tested)
+    directory = operator.running_directory(node.address) if back.may_lag else ""
+    check = _choose_check(operator, back, database, directory)
+    _show_undrain(operator, back, check)
     if stopped is not None:
         operator.tell("this gives up the rolling restart that has stopped here; the next one starts over")
     was_drained = back.marker is not None or back.record is not None or stopped is not None
@@ -238,32 +247,34 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     if operator.dry_run:
         steps = [*back.plan.steps, *unmarking]
         return operator.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
-    if back.plan.steps or tested is not None:
+    if back.plan.steps or (check is not None and check.is_required):  # a script needs no --yes for a mere warning
         summary = operator.summary(back.plan)
-        if tested is not None:
-            summary.append(f"A test write in {tested!r} checks that {node.address} has caught up. It changes no row.")
+        if check is not None:
+            summary.append(f"A test write in {database!r} checks that {node.address} has caught up. It changes no row.")
         operator.approve(back.while_marked, f"Undrain {node.address}", summary, Scope(needed=[node.address]))
-    back.carry_out(operator, tested, awaits_application=not back.is_early and not operator.force)
+    back.carry_out(operator, check, awaits_application=not back.is_early and not operator.force)
     if stopped is not None:
         give_up(stopped, back.is_early)
     if back.record is not None:
-        _report_what_is_unknown(operator, back.record, back, database)
-    caught_up = back.has_caught_up or None  # otherwise it was not checked
+        _report_what_is_unknown(operator, back.record, back, database, directory)
     planned = None if node.is_managed else back.plan.after
-    text = _result_of(operator, back)
-    if was_drained and operator.console.on_terminal:
+    text, caught_up = _result_of(operator, back)
+    if was_drained and caught_up is not False and operator.console.on_terminal:
         text += ", so it is back in service"
     return operator.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
 
 
-def _result_of(operator: Operator, back: Undrain) -> str:
-    node, role = back.node, back.role
+def _result_of(operator: Operator, back: Undrain) -> tuple[str, bool | None]:
+    """The text, and whether the node has caught up."""
+    node, role, caught_up = back.node, back.role, back.has_caught_up
     if node.is_managed:  # the application may have changed it meanwhile
         role = still_present(operator.survey().members(), node.id, node.address).role
+        if role == VOTER and node.role != VOTER:  # a promotion waits until the node has everything
+            caught_up = True
     result = f"{node.address} is a {ROLE_NAMES[role]}"
     if role != SPARE:
-        result += " and has caught up" if back.has_caught_up else " and follows the leader"
-    return result
+        result += " and has caught up" if caught_up else " and follows the leader"
+    return result, caught_up
 
 
 def _decide_undrain(operator: Operator, node: Member, members: Sequence[Member], stopped: RunState | None) -> Undrain:
@@ -320,7 +331,7 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
         )
 
 
-def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> None:
+def _show_undrain(operator: Operator, back: Undrain, check: CatchUpCheck | None) -> None:
     """Raises Refused if the plan is dangerous."""
     if back.record is not None and not back.node.is_managed:
         _report_changed_roles(operator, back.record, back.plan)
@@ -330,9 +341,10 @@ def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> No
         operator.tell("the application has not learned of the drain's changes, so it chooses the next voter itself")
     for address in back.unaware:
         operator.warn_of_unknown_vote(address)
-    if database is not None:
-        operator.explain(f"test write, to see that {back.node.address} has caught up: {about_test_write(database)}")
-        operator.conditions.append("the test write succeeds")
+    if check is not None:
+        operator.explain(f"test write, to see that {check.address} has caught up: {about_test_write(check.database)}")
+        if check.is_required:
+            operator.conditions.append("the test write succeeds")
     if back.is_early:
         operator.console.warning(
             f"{back.node.address} has not restarted since it was {back.marker}. If its machine is still shutting down, "
@@ -340,17 +352,17 @@ def _show_undrain(operator: Operator, back: Undrain, database: str | None) -> No
         )
 
 
-def _database_for_test_write(operator: Operator, back: Undrain, database: str | None) -> str | None:
+def _choose_check(operator: Operator, back: Undrain, database: str | None, directory: str) -> CatchUpCheck | None:
     """None for no test write. Raises Error if the database does not exist."""
     if database is None or not back.may_lag:
         return None
     if not is_there(database, operator.view, operator.target.network, operator.policy):
         advice = which_databases(names_at(operator.target.addresses), database)
         raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
-    if reason := why_unsafe(back.node.address, database, operator.target, operator.console):
-        operator.tell(f"not checked: whether {back.node.address} has caught up; {reason}")
-        return None
-    return database
+    check = choose_check(back.node.address, database, directory, operator.target, operator.console)
+    if check is None:
+        operator.tell(not_checked([back.node.changed(role=back.role)], database))
+    return check
 
 
 def _report_changed_roles(operator: Operator, record: DrainRecord, plan: Plan) -> None:
@@ -366,13 +378,16 @@ def _report_changed_roles(operator: Operator, record: DrainRecord, plan: Plan) -
             )
 
 
-def _report_what_is_unknown(operator: Operator, record: DrainRecord, back: Undrain, database: str | None) -> None:
+def _report_what_is_unknown(
+    operator: Operator, record: DrainRecord, back: Undrain, database: str | None, directory: str
+) -> None:
     node, role = back.node, back.role
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
     if role == VOTER and before in (None, (VOTER, VOTER)) and not back.has_caught_up and database is None:
-        operator.console.notice(
-            f"{node.address} stayed a voter. Cannot tell whether it has caught up: to check, also name a database"
-        )
+        text = f"{node.address} stayed a voter. Cannot tell whether it has caught up"
+        if needs_only_database(node.address, directory, operator.target):
+            text += ", because no database is named for a test write"
+        operator.console.notice(f"{text}. {how_to_check([node], '')}")
     # After a long time, another machine may have drained it, too.
     if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
         by_hand = _how_to_undrain_by_hand(node, back.plan.after)

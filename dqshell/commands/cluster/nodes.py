@@ -130,7 +130,7 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @click.option("--until-green", is_flag=True, help="first wait until the cluster is green, for at most --wait seconds")
 @click.option(
-    "--write", is_flag=True, help="also make a test write, which changes nothing, in DATABASE or the configured one"
+    "--write", is_flag=True, help="also make a test write, which changes no data, in DATABASE or the configured one"
 )
 @click.option("--prove", is_flag=True, help="also run a quorum check, which makes each voter the leader in turn")
 @yes_option
@@ -161,6 +161,7 @@ def health(
     max_latency: float | None,
     directory: str | None,
     cluster_label: str | None,
+    wait: float | None,
     format: str | None,
     quiet: bool,
     verbose: int,
@@ -187,11 +188,14 @@ def health(
     For monitoring, `-q` prints a single line, `-f json` an array with one object, and `-f prometheus` metrics for
     the textfile collector of node_exporter. In JSON, write_succeeded is the result of `--write`.
 
+    On a node's machine, `--write` also reads that node's log, and says how soon it has stored the write. If it has not
+    after 2 seconds, or after `--wait` if you give that, you get a warning. In JSON, this is local_write.
+
     A drained node and a mix of releases are only warnings. So a green cluster does not mean that a machine may reboot:
     ask `drain --strict` for that.
 
     A voter counts as online if it follows the leader. It may still lag behind, or be unable to connect to the other
-    voters. Only the quorum check of `--prove` finds that. The check pauses writes briefly, rolls back open
+    voters. The quorum check of `--prove` finds that for all voters. The check pauses writes briefly, rolls back open
     transactions, and may leave another voter as the leader. If it cannot be made safely, a healthy cluster gets the
     exit code 7. On dqlite 1.18.2, the check needs the write lock of a database, so name one if none is configured.
 
@@ -224,6 +228,8 @@ def health(
         if not request.write_to:
             advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}\n{call.which_databases()}"
             raise ConfigurationError("--write needs a database that exists", advice=advice)
+        request.watches_log = format != _PROMETHEUS and (call.has_format or not quiet)  # only where it is shown
+        request.log_wait = wait
     else:
         request.application_database = database
     if prove and call.readonly:
@@ -247,4 +253,5 @@ def health(
     text = [str(checked.health)] if quiet else list(health_check.in_words(checked, console.on_terminal, with_minor))
     columns = list(row)  # formats without names get no further column
     row["write_succeeded"] = checked.write_time is not None if write else None
+    row["local_write"] = checked.local_write.as_json() if checked.local_write else None
     return Result([row], columns, text, wraps=not quiet, exit_code=exit_code)

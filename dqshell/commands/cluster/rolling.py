@@ -12,6 +12,7 @@ from ...cluster.leadership import quorum_check
 from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequences
 from ...cluster.leadership.transfer_guards import database_to_lock
+from ...cluster.maintenance.catch_up_check import how_to_check, needs_only_database, not_checked
 from ...cluster.maintenance.rolling.options import Options
 from ...cluster.maintenance.rolling.planner import await_members
 from ...cluster.maintenance.rolling.report import NodeReport, NodeState
@@ -101,7 +102,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
     with ExitStack() as stack:
         if not operator.dry_run:
             stack.enter_context(only_run(members))
-        options = _options(call, checks=not no_proof and _allows_checks(operator, members, named))
+        options = _options(call, operator, checks=not no_proof and _allows_checks(operator, members, named))
         rolling = RollingRestart(operator, members, named, options)
         if not (operator.dry_run and call.has_format):
             _show_schedule(operator, rolling, no_proof)
@@ -112,6 +113,8 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> Result:
             rows = _node_rows(operator, rolling, members, _planned_members(rolling, members), text=[])
             return rows.real_run_would(operator.forecast)
         _run(call, operator, rolling, members)
+    if rolling.untested:
+        _report_untested(operator, rolling.untested)
     if call.has_format:
         return _node_rows(operator, rolling, members, operator.members_afterwards())
     text = _summary(rolling)
@@ -170,7 +173,7 @@ def _allows_checks(operator: Operator, members: Members, named: list[str]) -> bo
     return lack is None
 
 
-def _options(call: Call, checks: bool) -> Options:
+def _options(call: Call, operator: Operator, checks: bool) -> Options:
     values = call.values
     wait = values["wait"]
     if not wait:  # 0 is about elections; no node restarts in no time
@@ -188,6 +191,7 @@ def _options(call: Call, checks: bool) -> Options:
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
         is_dry_run=bool(values["dry_run"]),
+        directory_of=operator.running_directory,
         narrate=call.console.narrate,
         instruct=partial(call.console.narrate, is_needed=True),
         confirm=call.console.confirm,
@@ -292,10 +296,21 @@ def _show_the_limits(operator: Operator, rolling: RollingRestart, no_proof: bool
         operator.explain(
             f"test write, where it can show that a node has caught up: {about_test_write(operator.policy.database)}"
         )
-    elif may_lag:
-        operator.tell("not checked: whether a node has caught up; that needs --database")
+    elif may_lag and operator.dry_run:  # a real run says it at its end
+        _report_untested(operator, may_lag)
     if rolling.planner.own in drains:
         operator.tell(f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again on it")
+
+
+def _report_untested(operator: Operator, nodes: Members) -> None:
+    """Mention --database only if it would help."""
+    database = operator.policy.database
+    if not database and all(
+        needs_only_database(node.address, operator.running_directory(node.address), operator.target) for node in nodes
+    ):
+        operator.tell(f"not checked: whether a node has caught up; that needs --database. {how_to_check(nodes, '')}")
+    else:
+        operator.tell(not_checked(nodes, database))
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:

@@ -282,7 +282,11 @@ class Call:
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
         console = self.console
         target = self.resources.enter_context(reusing_connections(self.target))
-        return Operator(console, target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format)
+        operator = Operator(
+            console, target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format
+        )
+        operator.servers = self.chosen.text("servers") or ""
+        return operator
 
     def policy(self) -> Policy:
         """Which nodes should lead, and which database is the application's, according to the settings."""

@@ -72,6 +72,13 @@ class Operator(Administrator):
         self.dry_run = dry_run
         self.has_format = has_format
         self.conditions: list[str] = []  # what only a real run checks, such as "the quorum check succeeds"
+        self.servers = ""  # that setting, which may name a cluster.yaml
+
+    def running_directory(self, address: str) -> str:
+        """The data directory that this member runs on; "" unless it can be read on this machine."""
+        from ...recovery.running_directory import running_directory  # see `_membership`
+
+        return running_directory(self.view, address, self.servers)
 
     def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.

@@ -15,10 +15,10 @@ from ...planning import drain_records
 from ...planning.approval import Scope
 from ...planning.differences import REACHABILITY_CHANGES, Change
 from ...planning.plan import Members, Plan
-from ...readiness.catch_up import why_unsafe
 from ...readiness.upgrade import Versions
 from ...status.drain_marker import DrainMarker
 from ...status.quorum import Member
+from ..catch_up_check import CatchUpCheck, choose_check
 from ..drain import drain
 from ..undrain import Undrain, has_lent_vote, wait_until_back
 from .command import may_have_worked
@@ -46,6 +46,7 @@ class RollingRestart:
     schedule  what is expected to happen, after the turn that an earlier run has left unfinished
     reports   the state of each node, by address; true at any time, also after an error
     versions  those of the application's members at the start
+    untested  the restarted nodes that may lag, and for which no test write was possible
     """
 
     def __init__(self, admin: Administrator, members: Members, named: Sequence[str], options: Options) -> None:
@@ -54,6 +55,7 @@ class RollingRestart:
         self._replans = 0
         self._roles_before: dict[int, int] = {}
         self.options = options
+        self.untested: list[Member] = []
         self.versions = Versions(admin.view, admin.target, admin.listener)
         self._state = resume(members, named, options, admin.listener, {one.address for one in self.versions.behind})
         admin.policy.restarted = dict.fromkeys(self._state.restarted, options.wait)
@@ -214,7 +216,10 @@ class RollingRestart:
         while True:
             back = self._plan_undrain(node, turn)
             try:
-                back.carry_out(self._admin, self._database_for_test_write(back))
+                check = self._choose_check(back)
+                back.carry_out(self._admin, check)
+                if check is None and back.may_lag:
+                    self.untested.append(back.node.changed(role=back.role))
                 return back
             except Error as error:
                 if not self._may_replan(back.plan, error):
@@ -277,15 +282,13 @@ class RollingRestart:
             raise Refused(message, advice="Check the nodes.")
         return back
 
-    def _database_for_test_write(self, back: Undrain) -> str | None:
+    def _choose_check(self, back: Undrain) -> CatchUpCheck | None:
         """None for no test write."""
         admin, address = self._admin, back.node.address
         if not back.may_lag or not admin.policy.database:
             return None
-        if reason := why_unsafe(address, admin.policy.database, admin.target, admin.listener):
-            admin.listener.notice(f"not checked: whether {address} has caught up; {reason}")
-            return None
-        return admin.policy.database
+        directory = self.options.directory_of(address)
+        return choose_check(address, admin.policy.database, directory, admin.target, admin.listener)
 
     def _end_on_best_leader(self) -> None:
         """All nodes are done, so a failure here is none of the rolling restart."""

@@ -1,0 +1,113 @@
+"""Choose how to check that a node has caught up after its maintenance, and say so if that is impossible.
+
+The node's log can be read only on its machine, and a request for its copy may crash it. So there may be no way:
+
+    check = choose_check(address, "shop", directory, target, listener)
+    if check is None:
+        listener.notice(not_checked([node], "shop"))
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from ...driver import VOTER, Listener
+from ...driver.routing.advice.absent import health_elsewhere
+from ...errors import Abandoned, Error, Interrupted, reason_of
+from ...system.shell_command import shell_command
+from ...wording import listed, plural
+from ..readiness.catch_up import (
+    has_stored_test_write,
+    may_crash_on_copy,
+    not_caught_up,
+    wait_until_caught_up,
+    why_unsafe,
+)
+from ..status.quorum import Member
+from ..status.target import Target
+
+_NOT_IN_LOG = "its log does not have the test write yet"
+
+
+@dataclass(frozen=True)
+class CatchUpCheck:
+    """A test write in `database`, and where to look for it.
+
+    directory    the node's data directory, to read its log; "" to ask the node for a copy
+    is_required  a copy is safe, so the check is possible on any machine, and a node that fails it stays drained.
+                 Otherwise it only warns, so that no exit code depends on where a command runs
+    """
+
+    address: str
+    database: str
+    directory: str
+    is_required: bool
+
+    def run(self, target: Target, listener: Listener) -> bool | None:
+        """Whether the node has caught up; None if that is unknown. If it is required, raises instead of both."""
+        if not self.is_required:
+            return self._run_with_warnings(target, listener)
+        if self.directory:
+            with suppress(OSError):  # the copy tells it, too
+                if has_stored_test_write(self.address, self.database, self.directory, target, listener):
+                    return True
+                raise not_caught_up(self.address, target, _NOT_IN_LOG)
+        wait_until_caught_up(self.address, self.database, target, listener)
+        return True
+
+    def _run_with_warnings(self, target: Target, listener: Listener) -> bool | None:
+        try:
+            if has_stored_test_write(self.address, self.database, self.directory, target, listener):
+                return True
+        except (Interrupted, Abandoned):
+            raise
+        except Error as error:
+            listener.warning(f"not checked: whether {self.address} has caught up; {error.message}")
+            return None
+        except OSError as error:
+            listener.warning(f"not checked: whether {self.address} has caught up; {self.directory}: {reason_of(error)}")
+            return None
+        again = shell_command("dqshell", "health", "--write", "--directory", self.directory, "--", self.database)
+        listener.warning(
+            f"{not_caught_up(self.address, target, _NOT_IN_LOG).message}. Take no other node down until it has. "
+            f"To check again, run:\n  {again}"
+        )
+        return False
+
+
+def choose_check(
+    address: str, database: str, directory: str, target: Target, listener: Listener
+) -> CatchUpCheck | None:
+    """None if there is no way. `directory`: the one that the node runs on, or "". Raises DatabaseError."""
+    danger = why_unsafe(address, database, target, listener)
+    if danger and not directory:
+        listener.detail(f"without its log, dqshell cannot check {address}: {danger}")
+        return None
+    return CatchUpCheck(address, database, directory, is_required=not danger)
+
+
+def needs_only_database(address: str, directory: str, target: Target) -> bool:
+    """Whether the node can be checked with any database."""
+    return bool(directory) or not may_crash_on_copy(address, target)
+
+
+def not_checked(nodes: Sequence[Member], database: str) -> str:
+    """The notice about nodes that may lag, with the command that finds out. `database`: the application's, or ""."""
+    text = f"whether {listed([node.address for node in nodes])} {plural(len(nodes), 'has', 'have')} caught up"
+    if database:
+        text += f", because dqshell cannot read {plural(len(nodes), 'its log', 'their logs')} from here"
+    return f"not checked: {text}. {how_to_check(nodes, database)}"
+
+
+def how_to_check(nodes: Sequence[Member], database: str) -> str:
+    """The quorum check shows it only for voters, because no other node can lead."""
+    steps = []
+    if any(node.role == VOTER for node in nodes):
+        steps.append(f"To check all voters, run:\n  {shell_command('dqshell', 'health', '--prove')}")
+    if any(node.role != VOTER for node in nodes):
+        command = f"{health_elsewhere()} --write {shlex.quote(database or 'DATABASE')}"
+        steps.append(f"To check a stand-by, run this on its machine:\n  {command}")
+    return "\n".join(steps)

@@ -1,0 +1,109 @@
+"""Tell whether this machine's node has stored the test write of `health --write`.
+
+A write is committed once a majority has it, so its success says nothing about a node that lags. That node's log does:
+
+    with closing(LocalWrite(context, "shop")) as local:
+        local.watch(view, None)
+        milliseconds, problem = prove_write(...)
+        local.wait(milliseconds, 2.0)
+
+That write changes nothing, so it looks like those of earlier runs, which a node that lags may still be receiving. It
+counts only if it arrives at once, and alone. Otherwise a second test write decides, which has a new schema version.
+"""
+
+from __future__ import annotations
+
+from ..cluster.readiness.catch_up import has_stored_test_write
+from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.node import View
+from ..data_directory.tail import LogTail
+from ..driver import SPARE
+from ..driver.routing.advice.finding import Finding
+from ..errors import Abandoned, Error, Interrupted, reason_of
+from ..recovery.running_directory import running_directory
+from ..system import clock
+from ..system.deadline import Deadline
+from .context import Context
+from .local_node import own_node
+
+_PROMPT_ARRIVAL_SECONDS = 0.05  # after the commit
+_POLL_SECONDS = 0.002
+
+
+class LocalWrite:
+    """What the log of this machine's node shows of one test write. Close it afterwards.
+
+    address       that of the node; "" if this machine has none, several, or a spare, which gets no data
+    is_stored     None if that was not checked
+    milliseconds  from the start of the write until it was seen in the log
+    """
+
+    def __init__(self, context: Context, database: str) -> None:
+        self._context = context
+        self._database = database
+        self._directory = ""
+        self._tail: LogTail | None = None
+        self._why_unchecked = ""
+        self.address = ""
+        self.is_stored: bool | None = None
+        self.milliseconds: float | None = None
+
+    def close(self) -> None:
+        if self._tail is not None:
+            self._tail.close()
+
+    def watch(self, view: View, given: str | None) -> None:
+        """Note where the log ends before the write. `given`: a directory that the user has named."""
+        servers = self._context.chosen.text("servers") or ""
+        node = own_node(view, servers, given)
+        if node is None or node.role in (None, SPARE):
+            return
+        self.address = node.address
+        self._directory = running_directory(view, node.address, servers, given or "")
+        try:
+            if self._directory:
+                self._tail = LogTail(self._directory, self._database)
+            elif node.is_online:  # otherwise, its absence is a problem already
+                self._why_unchecked = "dqshell has not found the data directory that it is using, or may not read it"
+        except OSError as error:
+            self._why_unchecked = f"{self._directory}: {reason_of(error)}"
+
+    def wait(self, write_ms: float, seconds: float) -> HealthFindings:
+        """Wait for the write, which has just been committed, and took `write_ms`. Raises Interrupted, Abandoned."""
+        committed = clock.monotonic()
+        try:
+            if self._tail is not None:
+                self.is_stored = _arrives_promptly(self._tail) or self._stores_another(seconds)
+        except (Interrupted, Abandoned):
+            raise
+        except Error as error:
+            self._why_unchecked = error.message
+        except OSError as error:
+            self._why_unchecked = f"{self._directory}: {reason_of(error)}"
+
+        findings = HealthFindings()
+        subject = f"the node of this machine, {self.address},"
+        if self.is_stored:
+            self.milliseconds = round(write_ms + (clock.monotonic() - committed) * 1000, 1)
+        elif self.is_stored is False:
+            text = f"{subject} lags: it has not stored the test write in time"
+            findings.warnings.append(Finding(text, "Take no other node down until it has. --wait allows more time."))
+        elif self._why_unchecked:
+            findings.unchecked.append(f"whether {subject} has stored the test write: {self._why_unchecked}")
+        return findings
+
+    def _stores_another(self, seconds: float) -> bool:
+        target = self._context.target.reached_through(self._context.target.addresses)
+        target.wait = seconds
+        return has_stored_test_write(self.address, self._database, self._directory, target, self._context.console)
+
+    def as_json(self) -> dict[str, object] | None:
+        return {"node": self.address, "stored": self.is_stored, "ms": self.milliseconds} if self.address else None
+
+
+def _arrives_promptly(tail: LogTail) -> bool:
+    deadline = Deadline(_PROMPT_ARRIVAL_SECONDS)
+    arrived = tail.read()
+    while not arrived and deadline.pause(_POLL_SECONDS):
+        arrived = tail.read()
+    return [transaction.pages for transaction in arrived] == [{1}]
