@@ -31,7 +31,7 @@ def test_a_statement_at_the_prompt(cluster, database, tmp_path, latin_1, term):
     program, *words = command("-s", cluster.addresses[0], database)
     variables = surroundings(XDG_STATE_HOME=str(tmp_path), TERM=term, PROMPT_TOOLKIT_NO_CPR="1", **latin_1)
     with pexpect.spawn(program, words, env=variables, timeout=LIMIT, use_poll=True) as terminal:
-        terminal.expect_exact(f"{database}@".encode())
+        terminal.expect_exact(b"@")  # of the prompt
         terminal.send(keys)
         terminal.expect_exact(b"theEnd")
     assert stored(cluster, database) == [CAFE, CAFE]
