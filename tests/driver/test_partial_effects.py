@@ -167,6 +167,7 @@ def test_rows_that_may_stay_in_a_transaction_after_a_wrong_type_are_told(
     with pytest.raises(DatabaseError) as caught:
         session.run(sql)
     is_in_doubt = "stay in the transaction" in caught.value.message
+    assert caught.value.stays is is_in_doubt
     assert (
         is_in_doubt or session.run("SELECT a FROM loose UNION ALL SELECT a FROM keyed").fetchall() == [(1,), (2,)] * 2
     )

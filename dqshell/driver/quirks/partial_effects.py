@@ -97,7 +97,8 @@ def with_remains(
     if not is_in_doubt:
         return error
     if in_transaction:
-        return error.amended(detail="it is unknown whether what its triggers did stays in the transaction, under FAIL")
+        detail = "it is unknown whether what its triggers did stays in the transaction, under FAIL"
+        return error.amended(detail=detail, stays=True)
     return error.amended(Effect.PART_IN_DOUBT)
 
 

@@ -31,10 +31,7 @@ def with_rows_in_doubt(error: DatabaseError, statement: Statement, connection: C
     """The error of a statement inside a transaction that is still open, with what may remain of the statement."""
     if not _may_keep_rows(statement, connection) or connection.closed:  # a lost transaction leaves nothing
         return error
-    return error.amended(
-        detail="it is unknown whether the rows that it had changed before stay in the transaction",
-        advice="SQLite does not always undo those rows after a wrong type. Check them before you commit, or roll back.",
-    )
+    return error.amended(detail="the earlier rows of this statement may stay in the transaction", stays=True)
 
 
 def _may_keep_rows(statement: Statement, connection: Connection) -> bool:
