@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
 from math import ceil
@@ -12,6 +13,7 @@ from ..sqltext.quoting import text_literal
 Ask = Callable[[str], list[Any]]  # returns the rows of a query
 
 _OBJECTS_PER_QUERY = 20  # objects in a query; old servers answer nobody else until it is done
+_MAX_LISTED_PAGES = 50_000  # of a database whose pages are all listed in one result; see `measure`
 _PAGE_HEADER_BYTES = 8
 
 _OBJECTS = """SELECT 'sqlite_schema', 'table', 'sqlite_schema', 0
@@ -22,6 +24,7 @@ _FILE = "SELECT page_count, freelist_count, page_size FROM pragma_page_count, pr
 _PAGES = """SELECT count(*), total(pagetype = 'leaf'), total(pagetype = 'internal'), total(ncell),
     total(ncell * (pagetype = 'leaf')), total(unused * (pagetype = 'leaf'))
     FROM dbstat WHERE name IN ({})"""
+_EACH_PAGE = "SELECT name, pagetype = 'leaf', pagetype = 'internal', ncell, unused FROM dbstat"
 
 
 @dataclass(frozen=True)
@@ -53,13 +56,18 @@ def can_measure(ask: Ask) -> bool:
 
 
 def measure(ask: Ask) -> Sizes:
-    """Read all pages of the database. Each query is short, and needs no transaction; so others may write between."""
+    """Read all pages of the database. Each query is short, and needs no transaction; so others may write between.
+
+    To find one object, dbstat goes through the whole schema, so a query for each takes quadratic time. Listing all
+    pages takes linear time, but that one query is short only in a small database.
+    """
     [(pages, free, page_size)] = ask(_FILE)
     objects = ask(_OBJECTS)
-    queries = [_PAGES.format(_dbstat_names(name)) for name, *_ in objects]
-    measured = []
-    for begin in range(0, len(queries), _OBJECTS_PER_QUERY):
-        measured += ask(" UNION ALL ".join(queries[begin : begin + _OBJECTS_PER_QUERY]))
+    names = [name for name, *_ in objects]
+    if len(names) > _OBJECTS_PER_QUERY and pages <= _MAX_LISTED_PAGES:
+        measured = _add_up_pages(ask, names)
+    else:
+        measured = _ask_for_totals(ask, names)
     parts = []
     gain = free
     for (name, kind, table, is_index), figures in zip(objects, measured, strict=True):
@@ -72,6 +80,25 @@ def measure(ask: Ask) -> Sizes:
         rows = cells if is_index else in_leaves
         parts.append(TableSize(name, kind, table, rows, used))
     return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
+
+
+def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:
+    """The figures of _PAGES for each of these objects."""
+    queries = [_PAGES.format(_dbstat_names(name)) for name in names]
+    measured = []
+    for begin in range(0, len(queries), _OBJECTS_PER_QUERY):
+        measured += ask(" UNION ALL ".join(queries[begin : begin + _OBJECTS_PER_QUERY]))
+    return measured
+
+
+def _add_up_pages(ask: Ask, names: list[str]) -> list[Any]:
+    """The same, from a list of all pages."""
+    pages = defaultdict(list)
+    for name, is_leaf, is_inner, cells, unused in ask(_EACH_PAGE):
+        figures = 1, is_leaf, is_inner, cells, cells * is_leaf, unused * is_leaf
+        pages["sqlite_schema" if name == "sqlite_master" else name].append(figures)
+    none = [(0,) * 6]  # for an object that was dropped meanwhile
+    return [[sum(column) for column in zip(*pages.get(name, none), strict=True)] for name in names]
 
 
 def _dbstat_names(name: str) -> str:

@@ -66,6 +66,9 @@ def test_sizes_are_those_that_sqlite_finds(run, cluster, database, tmp_path, mon
     assert run("backup", database, f"{tmp_path}/copy.db").code == 0
     assert found["(total)"]["bytes"] == (tmp_path / "copy.db").stat().st_size
     assert by_name(run("-f", "json", database, ".size")) == found
+    with monkeypatch.context() as patch:
+        patch.setattr("dqshell.sql.sizes._OBJECTS_PER_QUERY", 1)  # as in a database with many tables
+        assert by_name(run("size", database, "-f", "json")) == found
     assert by_name(within("size", "--directory", f"{tmp_path}/copy.db", "-f", "json")) == found
     home = cluster.nodes[leader_of(cluster) - 1].home
     assert by_name(within("size", database, "--directory", str(home), "-f", "json")) == found
