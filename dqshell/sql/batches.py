@@ -18,19 +18,21 @@ from ..driver.sessions.transaction import Transaction
 from ..errors import Effect, Error, Interrupted, TransactionLost
 from ..sqltext.counters import COUNTERS, counters_called
 from ..sqltext.definition import conflict_actions
+from ..sqltext.forms import form_of
 from ..sqltext.inserts import insert_head, is_upsert, plain_words
-from ..sqltext.patterns import STRING_RUN
+from ..sqltext.parameters import parameter_names
 from ..sqltext.quoting import fold
 from ..sqltext.splitter import SplitStatement
 from ..sqltext.statement import Statement
-from ..sqltext.target import StatementTarget
+from ..sqltext.target import StatementTarget, tables_read
+from ..sqltext.tokens import spans, tokens
 from ..system import clock
 from ..system.interrupts import note
 from .script import Item
 
 Run = Callable[[Statement, OneRequest], object]
 
-# Statements in a row that share a head, each without it. An UPDATE or DELETE is a group of its own, with the head "".
+# Statements in a row that share a head, each without it. Any other statement is a group of its own, with the head "".
 Group = tuple[str, list[str]]
 
 _FIRST_BATCH_STATEMENTS = 16  # in the first batch of a kind
@@ -42,14 +44,15 @@ _MAX_BATCH_CHARACTERS = 1 << 17
 # A server that works on one request answers nobody else, and does not vote. So a batch should take about this long.
 _TARGET_BATCH_SECONDS = 0.025
 _MAX_REMEMBERED_KINDS = 200
-_MAX_CHANGE_CHARACTERS = 500  # characters of an UPDATE or DELETE
+_MAX_CHANGE_CHARACTERS = 4000  # characters of a statement that is known by its form
 
-# These patterns only find the key under which a kind is looked up. The tokens decide whether it is one (see _kind_of).
+# This pattern only finds the key under which a kind is looked up. The tokens decide whether it is one (see _kind_of).
 _up_to_values = re.compile(r"(?is)(?:INSERT|REPLACE)\b.{0,50000}?\bVALUES\b").match
-_replace_values = re.compile(rf"{STRING_RUN}|\b[0-9][\w.]*").sub
 
 # A statement with one of these words returns rows, may take long, or may see statements that were rolled back.
 _NOT_IN_BATCHES = frozenset(("RETURNING", "SELECT", *map(str.upper, COUNTERS)))
+# A form may have a SELECT, because all statements of that form have the same one, and the first was quick.
+_NOT_IN_FORMS = (_NOT_IN_BATCHES - {"SELECT"}) | {"WITH"}
 # With one of these, VALUES is followed by more than rows, or a row reads a table: 1 IN t.
 _NOT_JOINED = frozenset(("CONFLICT", "UNION", "EXCEPT", "INTERSECT", "IN"))
 
@@ -92,15 +95,16 @@ class Batches:
         self._alone = 0  # this many of the next statements must run one by one
         self._counters: Counters | None = None  # of the session
 
-    def ran(self, statement: Statement, session: Session) -> None:
-        """A statement was run alone."""
+    def ran(self, statement: Statement, session: Session, seconds: float) -> None:
+        """A statement was run alone, and has taken this long."""
         self._counters = session.counters
         if not session.transaction.is_open:
             self._kinds.clear()
             self._is_harmless = None
         elif statement.changes_rows:
             key = _head(statement.sql) or _form(statement.sql)
-            if key and key not in self._kinds:
+            is_slow_query = seconds > _TARGET_BATCH_SECONDS and statement.mentions("select")
+            if key and key not in self._kinds and not is_slow_query:
                 if len(self._kinds) == _MAX_REMEMBERED_KINDS:
                     self._kinds.clear()
                 self._kinds[key] = _kind_of(statement)
@@ -173,9 +177,9 @@ class Batches:
 
     def _texts(self, groups: list[Group], session: Session) -> list[str]:
         """The SQL to send for these statements; none if they must run one by one. Raises Error."""
-        together = ";".join([";".join(rows) for _, rows in groups])
-        words = plain_words(together)
-        if words is None or words & _NOT_IN_BATCHES or "\0" in together:
+        # A head says nothing about the rest of its statements. A form was checked as a whole.
+        words = plain_words(";".join([";".join(rows) for head, rows in groups if head]))
+        if words is None or words & _NOT_IN_BATCHES or any("\0" in "".join(rows) for _, rows in groups):
             return []
         if "UPDATE" in words and any(self._has_first_upsert(head, rows) for head, rows in groups):
             return []
@@ -245,10 +249,10 @@ def _head(sql: str) -> str:
 
 
 def _form(sql: str) -> str:
-    """A short UPDATE or DELETE without its values, or ""."""
-    if len(sql) > _MAX_CHANGE_CHARACTERS or sql[:6].upper() not in ("UPDATE", "DELETE"):
+    """A short UPDATE, DELETE or INSERT ... SELECT without its values, or ""."""
+    if len(sql) > _MAX_CHANGE_CHARACTERS or sql[:6].upper() not in ("UPDATE", "DELETE", "INSERT"):
         return ""
-    return _replace_values("?", sql)
+    return form_of(sql)
 
 
 def _kind_of(statement: Statement) -> _Kind:
@@ -259,12 +263,22 @@ def _kind_of(statement: Statement) -> _Kind:
     # SQLite's own tables may change the schema. ROLLBACK would end the transaction, and FAIL keeps rows.
     if fold(target.name).startswith("sqlite_") or target.on_conflict in ("ROLLBACK", "FAIL"):
         return _ALONE
-    if head := insert_head(statement):
-        is_known = head.source == "VALUES" and head.end == len(_head(statement.sql))
+    if key := _head(statement.sql):
+        head = insert_head(statement)
+        is_known = head is not None and head.source == "VALUES" and head.end == len(key)
     else:
-        # A name in single quotes would be missing in the form, which then fits other tables, too.
-        is_known = "'" not in statement.sql[: target.end]
+        is_known = _has_plain_form(statement.sql, target)
     return _Kind(target, _FIRST_BATCH_STATEMENTS) if is_known else _ALONE
+
+
+def _has_plain_form(sql: str, target: StatementTarget) -> bool:
+    """Whether all statements with the form of this one can be in a batch."""
+    if parameter_names(sql) or any(is_comment for _, _, is_comment in spans(sql)):
+        return False
+    words = list(tokens(form_of(sql)))
+    # A name in single quotes would be missing in the form, which then fits other tables, too.
+    hides_a_table = "'" in sql[: target.end] or any("?" in names for names in tables_read(words))
+    return not hides_a_table and _NOT_IN_FORMS.isdisjoint(words) and not counters_called(sql)
 
 
 def _is_hazard(definition: str) -> bool:

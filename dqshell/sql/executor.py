@@ -223,7 +223,7 @@ class Executor:
 
             self._batches = Batches()
         if self._batches is not None:
-            self._batches.ran(statement, self.session)
+            self._batches.ran(statement, self.session, done.seconds)
         self.options.after(self._console, done)
         self._console.summary(done, self.session.transaction.in_progress)
         if statement.verb == "VACUUM" or (statement.pragma is not None and statement.pragma[0] == "auto_vacuum"):

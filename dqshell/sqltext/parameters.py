@@ -11,7 +11,8 @@ from .patterns import NO_CODE
 
 _T = TypeVar("_T")
 
-_MARKS = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
+_SIGNS = "?:@$#"
+_MAY_CONTAIN_A_QUOTE = ('"', "`", "[", "--", "/*")
 _MAX_PARAMETER_NUMBER = 32766  # SQLite's limit, which Debian raises to 250,000
 _MAX_CACHED_CHARACTERS = 1 << 12  # characters of SQL; longer texts are rarely run twice
 _NAME = r"[^\x00-\#%-/:-@\[-^`{-\x7f]"  # a character of a name, as in tokens.py
@@ -42,7 +43,9 @@ def numbered_names(sql: str) -> list[str]:
 def _may_have_parameters(sql: str) -> bool:
     """A quick test, because most of those signs are inside of values."""
     code = "".join(sql.split("'")[::2])  # without text literals, if nothing else can contain a quote
-    return any(mark in code for mark in _MARKS)
+    if any(mark in code for mark in _MAY_CONTAIN_A_QUOTE):
+        code = re.sub(NO_CODE, "", sql)
+    return any(sign in code for sign in _SIGNS)
 
 
 def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:

@@ -108,6 +108,10 @@ GOALS = {
         ("single INSERTs", "ratio", "<=", 5),  # the same tables with TEXT columns, which need no guard
         ("the script", "ratio", "<=", 6),  # the same script without its INSERTs
     ],
+    # The leader. We must not be the reason why an undo holds the write lock for long.
+    "undo": [(f"{mistake}:", "ratio", "<=", 1) for mistake in ("a DELETE", "an UPDATE", "an INSERT")],
+    # A tenth of the tables. Linear growth gives 10, and quadratic growth 100.
+    "size": [("2,000 tables", "ratio", "<=", 15)],
     "growth": [
         ("ten times the size", "at most", "<=", 15),  # linear growth gives 10, and quadratic growth 100
         ("a dump of", "ratio", "<=", 2),  # the same dump with TEXT; watching dates may cost as much again

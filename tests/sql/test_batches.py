@@ -40,6 +40,8 @@ LINES = (
     'INSERT INTO "a b" VALUES (2, "no column")',
     "INSERT INTO \"a b\"(x) VALUES(':no')",
     "INSERT INTO t SELECT max(a) + 1, 'selected', 0 FROM t",
+    *[f"INSERT INTO t SELECT {a}, 'x', 1 WHERE NOT EXISTS (SELECT 1 FROM t WHERE a = {a - 1})" for a in (4, 5, 5)],
+    *[f"""UPDATE "a b" SET y = (SELECT b FROM t WHERE a = {a}) WHERE x = '"'""" for a in (1, 2)],
     "UPDATE t SET b = 'changed' WHERE a = 3",
     "UPDATE t SET a = 4 WHERE a = 5",
     "DELETE FROM t WHERE a = 2",
@@ -170,6 +172,25 @@ def test_an_upsert_among_plain_inserts_is_checked_for_what_it_can_reach(cluster:
     upsert = "INSERT INTO t VALUES(1,'x',NULL) ON CONFLICT(id) DO UPDATE SET name = 'no';\n"
     shell = run(cluster, database, f"{schema}BEGIN;\n{many(6)}{upsert}{many(6, 6)}COMMIT;\n")
     assert "flags.ok is BOOLEAN" in shell.errors
+
+
+@pytest.mark.parametrize(
+    ("form", "goes_together"),
+    [
+        ('INSERT INTO "a b" SELECT {0}, NULL WHERE NOT EXISTS (SELECT 1 FROM t WHERE a = {0})', True),
+        ("INSERT INTO \"a b\"(x) SELECT {0} WHERE NOT EXISTS (SELECT 1 FROM 't')", False),
+        ('INSERT INTO "a b" SELECT {0}, 1 -- comment\n', False),
+        ('INSERT INTO "a b" SELECT {0}, "changes"()', False),
+        ('INSERT INTO "a b" SELECT {0}, (WITH c AS (SELECT 1) SELECT * FROM c)', False),
+    ],
+)
+def test_statements_of_one_form_go_together_even_with_a_subquery(
+    cluster: Sandbox, database: str, batches: list[int], form: str, goes_together: bool
+) -> None:
+    script = "".join(f"{form.format(number)};\n" for number in range(100))
+    shell = run(cluster, database, f"{TABLES}BEGIN;\n{script}COMMIT;\n")
+    assert (shell.errors, rows(cluster, database, 'SELECT count(*) FROM "a b"')) == ("", [(100,)])
+    assert bool(batches) is goes_together
 
 
 def test_the_last_statements_are_known(cluster: Sandbox, database: str) -> None:

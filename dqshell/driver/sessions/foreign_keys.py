@@ -41,6 +41,9 @@ _log = Logger(__name__)
 _PRAGMA_ADVICE = "Run `PRAGMA foreign_keys=OFF` before the transaction begins"
 _MAX_SEARCHED_TOKENS = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values
 _MAX_REMEMBERED_TABLES = 1000
+# If so many statements in a row fill a table from no new source, they are no rebuild. Reading more of them would take
+# longer than the server needs to run them.
+_MAX_STATEMENTS_WITHOUT_NEW_SOURCE = 20
 
 
 def turns_on(argument: str) -> bool:
@@ -65,6 +68,7 @@ class ForeignKeys:
         self._link = link
         # All names of tables are folded.
         self._sources: dict[str, set[str]] = {}  # for each table that a query has filled, the tables that it has read
+        self._repeats: dict[str, int] = {}  # for each such table, how many statements have read no new one since
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
         self._dropped: dict[str, list[str]] = {}  # tables that it has copied and dropped, with those that lost rows
@@ -142,6 +146,7 @@ class ForeignKeys:
             return
         table = fold(target.name)
         self._check_return(table)
+        self._repeats.pop(table, None)
         if len(self._declared) > _MAX_REMEMBERED_TABLES:
             self._declared.clear()
         lists_columns = next(tokens(statement.sql, target.end), "") == "("
@@ -153,13 +158,18 @@ class ForeignKeys:
         """Remember from which tables a statement fills its target."""
         if not statement.mentions("select") or statement.target is None:
             return
+        if len(self._repeats) > _MAX_REMEMBERED_TABLES:
+            self._sources.clear()
+            self._repeats.clear()
+        target = fold(statement.target.name)
+        repeats = self._repeats.get(target, 0)
+        if repeats == _MAX_STATEMENTS_WITHOUT_NEW_SOURCE:
+            return
         sources = {name for _, name in tables_read(islice(tokens(statement.sql), _MAX_SEARCHED_TOKENS))}
         if not sources:
             return
-        if len(self._sources) > _MAX_REMEMBERED_TABLES:
-            self._sources.clear()
-        target = fold(statement.target.name)
         earlier = self._sources.get(target, set())
+        self._repeats[target] = repeats + 1 if sources <= earlier else 0
         if len(earlier) < _MAX_REMEMBERED_TABLES:
             sources |= earlier
         self._sources[target] = sources
