@@ -19,10 +19,11 @@ from ..render.renderer import Write
 from ..render.settings import Settings
 from ..sql.schema import closed
 from ..sqltext.definition import Definition
-from ..sqltext.quoting import quoted, text_literal
+from ..sqltext.quoting import fold, quoted, text_literal
 from ..sqltext.schema import SchemaReader
 from ..sqltext.subquery import Subquery
 from ..sqltext.tokens import has_open_comment
+from ..sqltext.virtual_tables import tables_with_indexed_rowids
 from .consistent_read import Reader, read_consistently
 from .nul_texts import WholeTexts
 
@@ -62,6 +63,7 @@ class SqlDump:
         self._options = options
         self._data_only = "data_only" in options
         self._writable_schema = False
+        self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
         self._planned: list[_Part] = []
         self._markers: list[str] = []  # of the restores whose tables are left out
 
@@ -118,6 +120,9 @@ class SqlDump:
         )
         staged = set() if self._patterns else set(staged_among([name for name, _ in tables]))
         self._markers = list(filter(is_marker, staged))
+        # Rows without their table may be added to others, which have the same rowids.
+        if not self._data_only and self._schema.objects("table", mentioning=["VIRTUAL"]):
+            self._indexed_by_rowid = tables_with_indexed_rowids(self._schema.objects())
         for name, sql in tables:
             if name not in staged:
                 yield from self._table(name, sql)
@@ -164,7 +169,7 @@ class SqlDump:
         # Every page repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]
         rowid = ""
-        if "preserve_rowids" in self._options:
+        if "preserve_rowids" in self._options or fold(name) in self._indexed_by_rowid:
             rowid = self._rowid(name)
         if rowid:
             columns.insert(0, rowid)

@@ -1,7 +1,6 @@
 """Restore only some tables of a file, and leave all others as they are.
 
 choice       finds the tables in the file and in the database, and compares them
-virtual      which tables belong to a virtual table, or feed one
 application  which tables an application cannot get back alone, and when it needs a restart
 rehearsal    whether the rows fit the present constraints, and how large they are
 references   whether a foreign key would dangle

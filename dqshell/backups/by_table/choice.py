@@ -9,10 +9,10 @@ from ...errors import ProgrammingError, Refused
 from ...render.literals import identifier
 from ...sqltext.quoting import fold, folded_name, quoted
 from ...sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
+from ...sqltext.virtual_tables import with_content_from, written_by
 from ...wording import did_you_mean, listed, similar
 from ..obstacles import refusal
 from ..sqlite_file import SqliteFile, StoredTable
-from . import virtual
 
 _MAX_LISTED_NAMES = 10
 WHOLE_INSTEAD = "Without --table, you can restore the whole file, but that replaces all other tables, too."
@@ -108,8 +108,8 @@ class Comparison:
             raise refusal(f"{named(table.name)} is a virtual table, whose data is in other tables", WHOLE_INSTEAD)
         if table.is_shadow:
             raise refusal(f"{named(table.name)} holds only a part of the data of a virtual table", WHOLE_INSTEAD)
-        fed = virtual.with_content_from(table.name, self._live_objects)
-        fed |= virtual.written_by(its_objects, self._live_objects + self._saved_objects)
+        fed = with_content_from(table.name, self._live_objects)
+        fed |= written_by(its_objects, self._live_objects + self._saved_objects)
         if fed:
             raise refusal(
                 f"{named(table.name)} feeds the virtual table {named(*sorted(fed))}, which would no longer match it",

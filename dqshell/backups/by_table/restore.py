@@ -8,6 +8,7 @@ from ...driver import Session
 from ...errors import Error, Refused
 from ...sqltext.quoting import fold
 from ...sqltext.schema import Query, SchemaReader
+from ...sqltext.virtual_tables import trigger_targets
 from ...system.progress import ReportProgress
 from ...wording import counted, listed, plural
 from .. import restore
@@ -22,7 +23,6 @@ from .choice import WHOLE_INSTEAD, ChosenTable, Comparison, find_tables, named
 from .loading import TableLoading
 from .references import Reference, References
 from .rehearsal import has_new_constraints, rehearse
-from .virtual import trigger_targets
 
 
 class TableRestore(restore.Restore):

@@ -100,7 +100,7 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     """Write the database as SQL.
 
     It shows the data at one point in time. The options --data-only, --newlines, --nosys and --preserve-rowids work as
-    in sqlite3.
+    in sqlite3. Unless --data-only is given, a table also keeps its rowids if a full-text index refers to them.
 
     `.dump ADDRESS [DATABASE]` works as in go-dqlite's shell instead. It copies the database's files from that node into
     the current directory. --force replaces the files of an earlier copy.
