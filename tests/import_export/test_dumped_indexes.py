@@ -24,7 +24,8 @@ BY_ROWID = {
     "no key": f"CREATE TABLE pages (slug, body, n); {SEARCH} fts5 (body, content = 'pages'); {REBUILD}",
     "content_rowid": f"{PAGES} {SEARCH} fts5 (body, content=pages, content_rowid='_ROWID_'); {REBUILD}",
     "views": f"""{PAGES} CREATE VIEW numbered AS SELECT p.oid AS id, * FROM pages AS p;
-        CREATE VIEW shown AS SELECT * FROM numbered; {SEARCH} fts5 (body, content=shown, content_rowid=id); {REBUILD}""",
+        CREATE VIEW shown AS SELECT * FROM numbered;
+        {SEARCH} fts5 (body, content=shown, content_rowid=id); {REBUILD}""",
     "contentless": f"{PAGES} {CONTENTLESS} {FEED} VALUES (new.rowid, new.body); END; {ROWS}",
     "own content": f"""{PAGES} {SEARCH} fts4 (body); {FEED} VALUES (NEW."rowid", new.body); END; {ROWS}""",
     "trigger of a view": f"""{PAGES} {CONTENTLESS} CREATE VIEW wanted AS SELECT '' AS slug;
@@ -35,7 +36,8 @@ BY_ROWID = {
         {FEED} SELECT id, body FROM shown WHERE slug = new.slug; END; {ROWS}""",
 }
 BY_COLUMN = {
-    "integer key": f"CREATE TABLE pages (slug, body, n INTEGER PRIMARY KEY); {SEARCH} fts5 (body, content=pages); {REBUILD}",
+    "integer key": f"""CREATE TABLE pages (slug, body, n INTEGER PRIMARY KEY);
+        {SEARCH} fts5 (body, content=pages); {REBUILD}""",
     "content_rowid": f"{PAGES} {SEARCH} fts5 (body, content=pages, content_rowid=n /* rowid */); {REBUILD}",
     "view": f"""{PAGES} CREATE VIEW shown AS SELECT n, body, 'rowid' FROM pages;
         {SEARCH} fts5 (body, content=shown, content_rowid=n); {REBUILD}""",

@@ -6,7 +6,10 @@ import ssl
 
 import pytest
 
+from tests.backups.test_every_backup import commands_in
 from tests.certificates import make
+from tests.cli.program import within
+from tests.facts import Facts
 from tests.peers.conftest import demand_lxd, lxd_release
 from tests.peers.test_lxd_health import Cluster
 from tests.peers.test_recovery import lxc
@@ -99,6 +102,28 @@ def test_single_tables_come_back_while_lxd_runs(members, tmp_path):
     members.restart(1)
     assert (setting(members), members.running[1].lxc("profile", "get", "default", "limits.cpu").strip()) == ("12", "2")
     lxc(members.running[1], "profile", "create", "later")
+
+
+def test_the_advised_command_brings_back_the_devices_of_a_profile_at_the_stated_cost(members, tmp_path):
+    first, file = members.running[1], str(tmp_path / "b")
+    lxc(first, "profile", "create", "web")
+    lxc(first, "profile", "set", "web", "limits.cpu=2")
+    lxc(first, "profile", "device", "add", "web", "data", "disk", f"source={tmp_path}", "path=/srv")
+    assert members.dqshell("backup", "--timeout=30", file).code == 0
+    lxc(first, "profile", "create", "test")  # so there are as many profiles and devices as in the backup
+    lxc(first, "profile", "device", "add", "default", "newer", "none")
+    lxc(first, "profile", "delete", "web")
+    done = members.dqshell("restore", "--timeout=30", "--force", "--yes", "--table=profiles", file, "db.bin")
+    assert done.code == 0, done
+    assert done.stderr == Facts("cascaded", "profiles_config", "1 newer row of profiles_devices")
+    assert first.lxc("profile", "device", "list", "default").split() == ["newer"]
+
+    [command] = commands_in(done.stderr)
+    followed = within(*command, "--yes", LXD_DIR=str(first.home))
+    assert (followed.code, followed.stderr) == (0, ""), followed
+    assert first.lxc("profile", "get", "web", "limits.cpu").strip() == "2"
+    assert first.lxc("profile", "device", "get", "web", "data", "path").strip() == "/srv"
+    assert first.lxc("profile", "device", "list", "default").split() == []
 
 
 def test_the_printed_command_has_missing_patches_applied_again(members, tmp_path):

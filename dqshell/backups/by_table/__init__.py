@@ -4,6 +4,7 @@ choice       finds the tables in the file and in the database, and compares them
 application  which tables an application cannot get back alone, and when it needs a restart
 rehearsal    whether the rows fit the present constraints, and how large they are
 references   whether a foreign key would dangle
+differences  which rows were lost since the file was made, and how many are newer
 cascades     which other tables the same mistake may have reached
 loading      the work inside the transactions
 restore      the plan, and what the user is told about it

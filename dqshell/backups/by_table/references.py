@@ -16,9 +16,8 @@ from typing import NamedTuple
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import Query, SchemaReader
 
-_VALUES_PER_QUERY = 1000
+VALUES_PER_QUERY = 1000
 _MAX_PARENT_ROWS_PER_VALUE = 10
-_LITERAL = "quote({0})"
 # quote() ends a text at a NUL, and a text that is not valid UTF-8 cannot be a part of SQL.
 _EXACT_LITERAL = "CASE typeof({0}) WHEN 'text' THEN 'CAST(x''' || hex({0}) || ''' AS TEXT)' ELSE quote({0}) END"
 
@@ -46,7 +45,7 @@ class References:
         self._live = live
         self._chosen = set(map(fold, chosen))
         self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
-        self._literal = _EXACT_LITERAL if is_all_utf8 else _LITERAL
+        self._is_all_utf8 = is_all_utf8
         self._tolerated: dict[Reference, Values] = {}
 
     def would_dangle(self) -> list[Reference]:
@@ -90,13 +89,13 @@ class References:
             yield wanted
             return
         # Most values stand in the parent exactly as they are, and reading one costs far less than asking for it.
-        literals = ", ".join(self._literal.format(quoted(name)) for name in parent_columns)
+        literals = ", ".join(literal(quoted(name), self._is_all_utf8) for name in parent_columns)
         limit = _MAX_PARENT_ROWS_PER_VALUE * len(wanted)
         present = parents(f"SELECT {literals} FROM {quoted(key.parent)} LIMIT {limit}", [])
         values = list(wanted.difference(map(tuple, present), self._tolerated[key]))
         names = ", ".join(f"column{place} AS {quoted(name)}" for place, name in enumerate(key.columns, 1))
-        for first in range(0, len(values), _VALUES_PER_QUERY):
-            rows = ", ".join(f"({', '.join(row)})" for row in values[first : first + _VALUES_PER_QUERY])
+        for first in range(0, len(values), VALUES_PER_QUERY):
+            rows = ", ".join(f"({', '.join(row)})" for row in values[first : first + VALUES_PER_QUERY])
             yield self._select(parents, key, f"(SELECT {names} FROM (VALUES {rows}))", parent_columns)
 
     def _dangling(self, query: Query, key: Reference) -> Values:
@@ -112,9 +111,14 @@ class References:
             parents = f"SELECT {', '.join(map(quoted, parent_columns))} FROM {quoted(key.parent)}"
             # IN always uses an index. NOT IN, and a join with outdated statistics, may read all parents for each row.
             conditions.append(f"CASE WHEN ({values}) IN ({parents}) THEN 0 ELSE 1 END")
-        literals = ", ".join(map(self._literal.format, columns))
+        literals = ", ".join(literal(column, self._is_all_utf8) for column in columns)
         sql = f"SELECT DISTINCT {literals} FROM {rows} AS child WHERE {' AND '.join(conditions)}"
         return set(map(tuple, query(sql, [])))
+
+
+def literal(column: str, is_all_utf8: bool) -> str:
+    """An expression that writes the value of a column as SQL, which another database can read."""
+    return _EXACT_LITERAL.format(column) if is_all_utf8 else f"quote({column})"
 
 
 def _parent_columns(query: Query, key: Reference) -> tuple[str, ...]:

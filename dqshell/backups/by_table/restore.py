@@ -20,6 +20,7 @@ from ..unfinished import restore_command
 from .application import ApplicationCheck
 from .cascades import tables_with_losses
 from .choice import WHOLE_INSTEAD, ChosenTable, Comparison, find_tables, named
+from .differences import Differences
 from .loading import TableLoading
 from .references import Reference, References
 from .rehearsal import has_new_constraints, rehearse
@@ -106,23 +107,38 @@ class TableRestore(restore.Restore):
         return "; ".join(f"rows of {named(one)} would refer to rows that {named(other)} lacks" for one, other in pairs)
 
     def _how_to_mend(self, dangling: Sequence[Reference]) -> str:
-        """Name the tables to restore with the chosen ones, and also those that these need in turn."""
-        by_hand = f"Change the rows that refer to them first. {WHOLE_INSTEAD}"
+        try:
+            others = self._with_needed([], dangling)
+        except Refused as error:
+            return f"{error.message}. Change the rows that refer to them first. {WHOLE_INSTEAD}"
+        return self._how_to_add(others, named(*others))
+
+    def _with_needed(self, wanted: Sequence[str], dangling: Sequence[Reference] = ()) -> list[str]:
+        """The `wanted` tables, those of the `dangling` keys, and all that these need in turn, except the chosen ones.
+
+        Raises Refused, with a whole sentence, if they cannot be restored.
+        """
         others: list[str] = []
-        while dangling:
+        while wanted or dangling:
             involved = {name for key in dangling for name in (key.child, key.parent)}
-            further = sorted(map(self._spelled, involved.difference(map(fold, self._names + others))))
+            further = wanted or sorted(map(self._spelled, involved.difference(map(fold, self._names + others))))
             if not further:
-                return f"A foreign key is newer than {self.source.name}. {by_hand}"
+                raise Refused(f"A foreign key is newer than {self.source.name}")
             others += further
             if obstacle := next(filter(None, map(self._obstacle_to, further)), ""):
-                return f"You cannot restore {named(*others)} too, because {obstacle}. {by_hand}"
+                raise Refused(f"You cannot restore {named(*others)} too, because {obstacle}")
             dangling = References(self.source.query, self._live, self._names + others, self._is_all_utf8).would_dangle()
-        return f"To restore {named(*others)} too, {self._how_to_add(others)}"
+            wanted = []
+        return others
 
-    def _how_to_add(self, others: list[str]) -> str:
+    def _how_to_add(self, others: list[str], called: str) -> str:
+        """The command that also restores these tables, and the rows that it would cost. `called`: words for them."""
         command = restore_command(self.source.origin, self.database, self._names + others)
-        return f"and lose any later changes there, run:\n  {command}"
+        differences = Differences(self.source.query, self._live, self._is_all_utf8)
+        newer = {name: differences.count_newer_rows(name) for name in others}
+        losses = [f"{counted(rows, 'newer row')} of {named(name)}" for name, rows in newer.items() if rows]
+        cost = f"but deletes or overwrites {listed(losses)}" if losses else "and deletes no newer rows there"
+        return f"The following command restores {called} too, {cost}:\n  {command}"
 
     def _spelled(self, folded: str) -> str:
         return self._in_file[folded].name if folded in self._in_file else folded
@@ -167,11 +183,17 @@ class TableRestore(restore.Restore):
                 yield f"{named(table.name)} keeps its definition, so it does not get {listed(lacking)} back"
             if absent := sorted(map(self._spelled, trigger_targets(table.objects("trigger")) - present)):
                 yield f"a trigger of {named(table.name)} will fail as long as {self.database} lacks {named(*absent)}"
-        if others := tables_with_losses(self.source.query, self._live, self.chosen):
-            text = f"deletions may have cascaded into {named(*others)}, which this does not restore"
-            if not any(map(self._obstacle_to, others)):
-                text += f". To include {plural(len(others), 'it', 'them')}, {self._how_to_add(others)}"
-            yield text
+        if others := tables_with_losses(self.source.query, self._live, self._names, self._is_all_utf8):
+            yield self._describe_cascade(others)
+
+    def _describe_cascade(self, others: list[str]) -> str:
+        text = f"deletions may have cascaded into {named(*others)}, which this does not restore"
+        try:
+            needed = self._with_needed(others)
+        except Refused as error:
+            return f"{text}. {error.message}"
+        called = plural(len(others), "that table", "these tables") if needed == others else named(*needed)
+        return f"{text}. {self._how_to_add(needed, called)}"
 
 
 def _queries_of(session: Session) -> Query:
