@@ -86,8 +86,9 @@ class LocalWrite:
         if self.is_stored:
             self.milliseconds = round(write_ms + (clock.monotonic() - committed) * 1000, 1)
         elif self.is_stored is False:
-            text = f"{subject} lags: it has not stored the test write in time"
-            findings.warnings.append(Finding(text, "Take no other node down until it has. --wait allows more time."))
+            text = f"{subject} lags: it has not stored the test write within {seconds:g} s"
+            step = "Take no other node down until it has caught up. Run this command again to see that."
+            findings.warnings.append(Finding(text, step))
         elif self._why_unchecked:
             findings.unchecked.append(f"whether {subject} has stored the test write: {self._why_unchecked}")
         return findings

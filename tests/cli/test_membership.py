@@ -13,11 +13,13 @@ from unittest.mock import patch
 
 import pytest
 
+from dqshell.cluster.readiness.catch_up import NoTestWrite, has_stored_test_write
 from dqshell.cluster.readiness.hanging_write import Write
+from dqshell.cluster.status.target import Target
 from dqshell.commands.cluster.membership import identity
-from dqshell.driver import Connection, Session
+from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.driver.quirks.write_lock import take_write_lock
-from dqshell.errors import MAY_STILL_ARRIVE, InterfaceError
+from dqshell.errors import MAY_STILL_ARRIVE, InterfaceError, NoAnswer
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS, server_version
@@ -326,6 +328,19 @@ def test_a_stopped_voter_stays_if_the_others_cannot_commit(shop: Sandbox) -> Non
     assert again.code in (3, 7), again  # the voter with the full disk may also stop following
     shop.start(3)
     assert run(shop, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0
+
+
+def test_the_hanging_test_write_of_a_catch_up_check_is_noted_too(shop: Sandbox, monkeypatch) -> None:
+    def no_answer(*_: object) -> None:
+        raise NoAnswer("no answer")
+
+    monkeypatch.setattr("dqshell.cluster.readiness.catch_up.next_version", no_answer)
+    target = Target(shop.addresses, Network(), 1)
+    with pytest.raises(NoTestWrite, match="may be unable to commit"):
+        has_stored_test_write(shop.addresses[1], "shop", shop.nodes[1].home, target, Listener())
+    with Session(shop.addresses, "shop") as session:
+        session.connect()
+        assert Write.of(session).hangs()
 
 
 @pytest.mark.servers(since="1.18.3")

@@ -73,8 +73,8 @@ def report_choice_of_database(view: View, network: Network, policy: Policy, list
     databases = databases_to_await(view, network, policy)
     if len(databases) > 1 and not must_not_lead_again(view.leader.address, network):
         listener.notice(
-            f"if more than one of {listed([repr(one) for one in databases])} is in use, only the writes in one are "
-            "sure to get time to finish; set DQSHELL_DATABASE to choose it"
+            f"of the databases {listed([repr(one) for one in databases])}, the one that is in use gets time to finish "
+            "its writes; if several are in use, set DQSHELL_DATABASE to choose one"
         )
 
 

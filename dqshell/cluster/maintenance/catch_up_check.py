@@ -52,7 +52,7 @@ class CatchUpCheck:
             return self._run_with_warnings(target, listener)
         if self.directory:
             with suppress(OSError):  # the copy tells it, too
-                if has_stored_test_write(self.address, self.database, self.directory, target, listener):
+                if has_stored_test_write(self.address, self.database, self.directory, target, listener, True):
                     return True
                 raise not_caught_up(self.address, target, _NOT_IN_LOG)
         wait_until_caught_up(self.address, self.database, target, listener)

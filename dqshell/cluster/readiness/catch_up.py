@@ -41,6 +41,7 @@ from ...system.progress import FIRST_BYTE_WAIT_SECONDS
 from ...wire.files import FileStart
 from ..status.countdown import Countdown
 from ..status.target import Target
+from .hanging_write import noted_if_it_hangs
 
 _log = Logger(__name__)
 
@@ -109,21 +110,25 @@ def wait_until_caught_up(
         countdown.pause(_PAUSE_TO_COPY_RATIO * took)
 
 
-def has_stored_test_write(address: str, database: str, directory: str, target: Target, listener: Listener) -> bool:
+def has_stored_test_write(
+    address: str, database: str, directory: str, target: Target, listener: Listener, waits_for_lock: bool = False
+) -> bool:
     """Wait until the log in the node's `directory` has everything that is committed now. False if the time is up.
 
     Only what arrives from now on counts: a former leader may hold an uncommitted write with the same version. A write
-    that may have come in a snapshot is repeated, because reading that could take minutes.
+    that may have come in a snapshot is repeated, because reading that could take minutes. `waits_for_lock`: wait
+    for another writer as long as for the node, and not only for the busy timeout.
+
     Raises NoTestWrite, NoLeader, OSError.
     """
     with closing(LogTail(directory, database)) as tail:
-        written = {_make_test_write(database, target, listener)[0]}
+        written = {_make_test_write(database, target, listener, waits_for_lock)[0]}
         countdown = Countdown(target.patience, listener)
         while not any(one.pages == {1} and _version_in(one.header) in written for one in tail.read()):
             if not countdown.keep_waiting(f"waiting for {address} to catch up"):
                 return False
             if tail.has_gap:
-                written.add(_make_test_write(database, target, listener)[0])
+                written.add(_make_test_write(database, target, listener, waits_for_lock)[0])
     _log.info("%s has stored the test write, so it has caught up", address)
     listener.waiting("")
     return True
@@ -147,7 +152,9 @@ def _version_in(header: bytes) -> int:
     return int.from_bytes(header[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4], "big")
 
 
-def _make_test_write(database: str, target: Target, listener: Listener) -> tuple[int, Shape]:
+def _make_test_write(
+    database: str, target: Target, listener: Listener, waits_for_lock: bool = True
+) -> tuple[int, Shape]:
     """Returns the new schema version, and the shape before. A repetition after an unknown outcome is harmless."""
     countdown = Countdown(target.patience, listener)
     while True:
@@ -158,12 +165,16 @@ def _make_test_write(database: str, target: Target, listener: Listener) -> tuple
         except Abandoned:
             raise
         except (Busy, NotApplied, OutcomeUnknown) as error:
-            if not countdown.keep_waiting(f"{error.message}; trying again"):
-                raise NoTestWrite(f"no test write could be made in {database!r}: {error.message}") from None
+            gives_up = isinstance(error, Busy) and not waits_for_lock
+            if gives_up or not countdown.keep_waiting(f"{error.message}; trying again"):
+                why = error.message
+                if isinstance(error, OutcomeUnknown):
+                    why = f"{error.reason}, so the cluster may be unable to commit"
+                raise NoTestWrite(f"no test write could be made in {database!r}: {why}") from None
 
 
 def _raise_version(session: Session) -> tuple[int, Shape]:
-    with session.atomic(write=True):
+    with noted_if_it_hangs(session):
         [row] = session.run(SHAPE).fetchall()
         version = next_version(row)
         session.run(f"PRAGMA schema_version = {version}")

@@ -3,8 +3,9 @@
 A locked database lets `remove` go on, since the usual cause is a long transaction. So without a note, the command that
 was refused for its hanging write would pass when it is repeated.
 
-    write = Write.of(session)   # while the session has the lock
-    write.note()                # its commit has got no answer
+    with noted_if_it_hangs(session):
+        session.run("PRAGMA user_version = 0")
+    ...
     Write.of(session).hangs()   # in a later run, which finds the database locked
 
 A note holds only while the same node leads, and the database has not changed: the test write raises the change counter
@@ -14,13 +15,14 @@ in its header. A server without sqlite_dbpage cannot show that counter, so a not
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from time import time
 from typing import Any
 
 from ...driver import Session
-from ...errors import Error, ProgrammingError
+from ...errors import Error, OutcomeUnknown, ProgrammingError
 from ...system import directories, state_file
 from ..planning.drain_records import digest
 
@@ -66,3 +68,18 @@ class Write:
     def _is_noted_in(self, facts: dict[str, Any]) -> bool:
         is_same = (facts["version"], facts["leader"], facts["counter"]) == (_VERSION, self.leader, self.counter)
         return is_same and time() - float(facts["when"]) < _MAX_AGE_SECONDS
+
+
+@contextmanager
+def noted_if_it_hangs(session: Session) -> Iterator[None]:
+    """The transaction for any test write. Raises as `Session.atomic` does."""
+    write = None
+    try:
+        with session.atomic(write=True):
+            write = Write.of(session)
+            yield
+    except OutcomeUnknown:
+        if write is not None:
+            write.note()
+        raise
+    write.forget()

@@ -7,7 +7,7 @@ from ...driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, 
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
-from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, OutcomeUnknown, Refused
+from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, Refused
 from ...system import clock
 from ...system.log import Logger
 from ...system.shell_command import shell_command
@@ -16,7 +16,7 @@ from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
 from ..status.node import View
 from ..status.target import Target
-from .hanging_write import Write
+from .hanging_write import Write, noted_if_it_hangs
 
 _log = Logger(__name__)
 
@@ -86,23 +86,16 @@ def check_writes_without(stopped: str, database: str, target: Target, listener: 
         problem = f"the test write has failed: {error.reason}"
     raise Refused(
         f"not done: it is not proven that the others can commit without {stopped}: {problem}",
-        advice=f"Start {stopped} if it is down, and check the disks of the others. --force does it anyway.",
+        advice=f"Start {stopped} if it is down, and check the disks of the others. "
+        "--force goes on anyway, which may stop all writes.",
     )
 
 
 def _write_nothing(session: Session, target: Target) -> None:
     session.limits.statement = target.patience  # a leader with a full disk may never answer
-    write = None
-    try:
-        with session.atomic(write=True):
-            [(version,)] = session.run("PRAGMA user_version").fetchall()
-            write = Write.of(session)
-            session.run(f"PRAGMA user_version = {version!r}")
-    except OutcomeUnknown:
-        if write is not None:
-            write.note()
-        raise
-    write.forget()
+    with noted_if_it_hangs(session):
+        [(version,)] = session.run("PRAGMA user_version").fetchall()
+        session.run(f"PRAGMA user_version = {version!r}")
 
 
 def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases, view: View) -> str:

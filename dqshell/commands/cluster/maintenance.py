@@ -260,6 +260,8 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
         if check is not None:
             summary.append(f"A test write in {database!r} checks that {node.address} has caught up. It changes no row.")
         operator.approve(back.while_marked, f"Undrain {node.address}", summary, Scope(needed=[node.address]))
+    elif check is not None:
+        operator.tell(f"a test write in {database!r} checks that {node.address} has caught up; it changes no row")
     back.carry_out(operator, check, awaits_application=not back.is_early and not operator.force)
     if stopped is not None:
         give_up(stopped, back.is_early)

@@ -308,7 +308,8 @@ def _report_untested(operator: Operator, nodes: Members) -> None:
     if not database and all(
         needs_only_database(node.address, operator.running_directory(node.address), operator.target) for node in nodes
     ):
-        operator.tell(f"not checked: whether a node has caught up; that needs --database. {how_to_check(nodes, '')}")
+        text = "not checked: whether the nodes have caught up, because that needs --database"
+        operator.tell(f"{text}. {how_to_check(nodes, '')}")
     else:
         operator.tell(not_checked(nodes, database))
 

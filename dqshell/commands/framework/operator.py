@@ -263,7 +263,7 @@ class Operator(Administrator):
         has_test_write = self.relies_on_test_write or self._wants_test_write(plan, node, no_proof)
         database = self._known_database() if has_test_write else ""
         if database:
-            summary.append("A test write comes first.")
+            summary.append(f"First, a test write in {database!r} checks that the others can commit.")
         self.approve(plan, question, summary)
         if self.relies_on_test_write:
             return self._proven_or_with_check(plan, question, node, database)
