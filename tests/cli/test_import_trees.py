@@ -12,14 +12,17 @@ from tests.facts import Facts
 __all__ = ["tables"]
 
 ROWS = 700
+DEFERRED = "DEFERRABLE INITIALLY DEFERRED"
+also_deferred = pytest.mark.parametrize("staff", ["", DEFERRED], ids=["immediate", "deferred"], indirect=True)
 
 
 @pytest.fixture
-def staff(tables):
+def staff(tables, request):
     """Writes a file in which the second person's boss is the last one. Its line N has the id N."""
+    when = getattr(request, "param", "")
     tables.sql(
-        """CREATE TABLE teams(id INTEGER PRIMARY KEY); INSERT INTO teams VALUES (1);
-        CREATE TABLE t(id INTEGER PRIMARY KEY, team INT NOT NULL REFERENCES teams, boss INT REFERENCES T)"""
+        f"""CREATE TABLE teams(id INTEGER PRIMARY KEY); INSERT INTO teams VALUES (1); CREATE TABLE t(
+        id INTEGER PRIMARY KEY, team INT NOT NULL REFERENCES teams {when}, boss INT REFERENCES T {when})"""
     )
 
     def write(changes):
@@ -34,6 +37,7 @@ def rows(tables):
     return int(*tables.sql("SELECT count(*) FROM t"))
 
 
+@also_deferred
 @pytest.mark.parametrize("bad", ["1,9999", "9,2", ",2", "1,2,3"])
 def test_the_bad_record_is_blamed_and_not_one_whose_parent_comes_later(tables, staff, bad):
     staff({600: bad})
@@ -46,17 +50,36 @@ def test_the_bad_record_is_blamed_and_not_one_whose_parent_comes_later(tables, s
     assert (tables.load("csv", "t", "--skip", str(skip)).code, rows(tables)) == (0, ROWS)
 
 
+@also_deferred
 def test_the_rows_before_an_orphan_stay_if_they_need_no_others(tables, staff):
     staff({3: "1,599", 600: "1,9999"})
     assert (tables.load("csv").stderr, rows(tables)) == (Facts("line 600", "--skip 599"), 598)
 
 
+@also_deferred
 @pytest.mark.parametrize("options", [(), ("--on-conflict", "update")])
 def test_only_bad_records_and_their_descendants_are_rejected(tables, staff, options):
     staff({10: "1,600", 20: "1,650", 600: "1,9999", 650: ",2"})
     assert tables.load("csv", "t", "--reject", "bad", *options).code == 1
     assert [json.loads(line)["line"] for line in Path("bad").read_text().splitlines()] == [10, 20, 600, 650]
     assert rows(tables) == ROWS - 4
+
+
+def test_a_deferred_key_of_two_columns_blames_no_record_that_is_skipped_or_has_null(tables):
+    tables.sql(
+        f"""CREATE TABLE t(a TEXT, b INT, x, y, PRIMARY KEY (a, b), FOREIGN KEY (x, y) REFERENCES t {DEFERRED});
+        INSERT INTO t VALUES ('old', 1, NULL, NULL)"""
+    )
+    Path("t.csv").write_text("a,b,x,y\nold,1,gone,1\nchild,1,late,2\norphan,1,late,1\nlate,2,gone,\n")
+    done = tables.load("csv", "t", "--on-conflict", "ignore", "--on-error", "skip")
+    assert (done.stderr, rows(tables)) == (Facts("line 4", "2 new", "1 rejected"), 3)
+
+
+@also_deferred
+def test_a_transaction_decides_when_its_keys_are_checked(tables, staff, request):
+    staff({600: "1,9999"})
+    done = tables.dqshell("sql", "--transaction", ".import -H t.csv t", "INSERT INTO t VALUES (9999, 1, NULL)")
+    assert (done.code, rows(tables)) == ((0, ROWS + 1) if "deferred" in request.node.name else (1, 0))
 
 
 def test_across_batches_the_hint_names_the_order_and_a_way_that_works(tables, staff):
@@ -82,6 +105,7 @@ def test_a_transaction_takes_rows_in_any_order_but_no_orphan(tables, staff):
     assert rows(tables) == ROWS
 
 
+@also_deferred
 @pytest.mark.parametrize("seed", range(3))
 def test_exactly_the_rows_that_lead_to_no_orphan_arrive(tables, staff, seed):
     random = Random(seed)

@@ -158,6 +158,8 @@ class Batch:
     """Rows that are committed together. If it `stops`, nothing is inserted after the first bad row."""
 
     def __init__(self, session: Session, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
+        # Is called after each statement of a careful insert, and raises IntegrityError if one of its rows is bad.
+        self.check: Callable[[Pack], None] | None = None
         self._session = session
         self._insert = insert
         self._packs = packs
@@ -219,6 +221,8 @@ class Batch:
                 session.run(f"SAVEPOINT {_SAVEPOINT}")
                 self._is_saved = True
             self._insert.run(session, [pack])
+            if self.check:
+                self.check(pack)
         except _ROW_ERRORS as error:
             if not session.transaction.is_open:
                 raise BadRow(error) from None

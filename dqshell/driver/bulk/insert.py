@@ -8,6 +8,7 @@ the batch is sent again to the next leader.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from itertools import chain
 
 from ...errors import (
@@ -50,7 +51,8 @@ class Bulk:
     error, unless the session has commit tokens.
 
     With the `references` of a table to itself, the rows of a batch may come in any order. If rows before a bad one need
-    rows after it, none of that batch is applied.
+    rows after it, none of that batch is applied. If a deferred foreign key fails the COMMIT of such a batch, it is
+    inserted once more, and `has_orphan` is asked after each statement whether one of its rows lacks a parent.
 
     Counters:
 
@@ -80,6 +82,7 @@ class Bulk:
         defaults: Mapping[int, str] | None = None,
         merge: Merge | None = None,
         references: Sequence[SelfReference] = (),
+        has_orphan: Callable[[Pack], bool] | None = None,
         rows: int = MAX_BATCH_ROWS,
         size: int = MAX_BATCH_BYTES,
         reject: Callable[[Rejected], object] | None = None,
@@ -91,6 +94,7 @@ class Bulk:
         self.stopped_at: Rejected | None = None
         self.fell_short = False
         self._references = references
+        self._has_orphan = has_orphan
         self._careless = careless
         self._is_view = is_view
         self._session = session
@@ -271,5 +275,14 @@ class Bulk:
                 if not batch.sent:
                     block.discard()
         except IntegrityError as error:  # of the COMMIT
-            raise BadRow(error) from None
-        self._account_for(batch)
+            if batch.check or not self._references:
+                raise BadRow(error) from None
+            # Committing its halves would part rows from their parents.
+            batch.check = partial(self._refuse_orphans, error)
+            self._attempt(batch, careful)
+        else:
+            self._account_for(batch)
+
+    def _refuse_orphans(self, violation: Error, pack: Pack) -> None:
+        if self._has_orphan and self._has_orphan(pack):
+            raise violation.amended()

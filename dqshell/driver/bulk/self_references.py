@@ -49,6 +49,9 @@ class ParentsFirstBatch(Batch):
 
     def insert(self, careful: bool) -> None:
         self.fell_short = False
+        if self.check:  # the order of the file has failed already
+            self._insert_reordered(careful)
+            return
         try:
             with self._session.atomic(write=True):
                 super().insert(careful=False)
@@ -79,6 +82,7 @@ class ParentsFirstBatch(Batch):
             for rows in _statements(parents, self._insert):
                 self._insert.is_bad = False  # to try the rows one by one would part those of a cycle
                 part = Batch(self._session, self._insert, [self._pack_of(rows)], self._stops)
+                part.check = self.check
                 part.insert(careful=True)
                 self.sent += part.sent
                 self.inserted += part.inserted

@@ -25,6 +25,7 @@ from ...wording import counted
 from .application import restart_warning
 from .index_pages import IndexPages
 from .json_records import UnknownKeys
+from .orphans import has_orphan
 from .records import Record
 from .rows import Chunk, RowMaker
 from .source import ImportSource
@@ -103,7 +104,7 @@ class Loading:
             Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
         )
         self._references = table.self_references(rows.names)
-        bulk = make_bulk(references=self._references)
+        bulk = make_bulk(references=self._references, has_orphan=partial(has_orphan, table, rows.names))
         bulk.check()
         warning = restart_warning(table)
         self.bulk = bulk

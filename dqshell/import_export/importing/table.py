@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from functools import partial
+from functools import cached_property, partial
 from itertools import islice
 from math import isfinite
 from typing import NamedTuple
@@ -18,7 +18,7 @@ from ...errors import DataError, InterfaceError, ProgrammingError
 from ...render.literals import identifier
 from ...render.values import real_text
 from ...sqltext.quoting import fold, quoted
-from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
+from ...sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ...system.interrupts import raise_if_interrupted
 from ...wording import listed, plural
 from ..column_kinds import STRICT_ANY
@@ -106,11 +106,15 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
+    @cached_property
+    def foreign_keys(self) -> list[ForeignKey]:
+        return SchemaReader(partial(ask, self.session)).foreign_keys(self.name)
+
     def self_references(self, columns: Sequence[str]) -> list[SelfReference]:
         """The foreign keys by which rows with these columns refer to each other."""
         places = {fold(name): place for place, name in enumerate(columns)}
         references = []
-        for key in SchemaReader(partial(ask, self.session)).foreign_keys(self.name):
+        for key in self.foreign_keys:
             child, parent = list(map(fold, key.columns)), list(map(fold, key.parent_columns))
             if fold(key.parent) == fold(self.name) and places.keys() >= {*child, *parent}:
                 references.append(SelfReference([places[name] for name in child], [places[name] for name in parent]))
