@@ -83,8 +83,8 @@ def test_many_untyped_numbers_cost_the_server_no_needless_compiling(sql, load, m
     monkeypatch.setattr(Connection, "exec", watched)
     assert load(" ".join([f"id,{names}", *lines])).stderr == Facts("1 new", "4 updated")
     assert sql("SELECT quote(c149) FROM t") == ["0", "1", "'2x'", "3", "'4'"]
-    assert any("CREATE TEMP TRIGGER" in text for text in compiled)
-    assert not any(re.search(r"INSERT INTO (dqshell_notes|dqshell_incoming[_\d]+) ", text) for text in compiled)
+    assert {text.count("INSERT INTO dqshell_notes") for text in compiled if "CREATE TEMP TRIGGER" in text} == {2}
+    assert not any(re.search(r"INSERT INTO dqshell_incoming[_\d]+ ", text) for text in compiled)
 
 
 def test_a_blob_in_a_later_batch_than_the_first_number_gets_its_warning(sql, load):

@@ -132,7 +132,7 @@ def test_a_text_that_a_file_cannot_hold_stays(tables, format, text):
 
 def test_edits_are_applied_however_small_they_are(tables):
     edits = [
-        ("", "0.1 + 0.2", "0.3", "'0.3'"),
+        ("", "0.1 + 0.2", "0.3", "0.3"),
         ("INT", "''", "", "NULL"),
         ("BOOLEAN", "'true'", "1", "1"),
         ("TEXT COLLATE NOCASE", "'a'", "A", "'A'"),

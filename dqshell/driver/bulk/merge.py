@@ -10,7 +10,8 @@ So the rows go into a temporary table, whose trigger does the work for one row a
     SELECT RAISE(IGNORE) WHERE changes();
     INSERT INTO products (id, price) VALUES (NEW.id, NEW.price);
 
-Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones.
+Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones. Whatever else the
+steps have to tell, they `note` in a second temporary table.
 """
 
 from __future__ import annotations
@@ -42,8 +43,8 @@ class Merge(NamedTuple):
     steps    returns the statements of the trigger, which get the values from `incoming_value`. It is given the places
              that have been DEFAULT in all rows so far: to set such a column to itself would fire its triggers. It is
              also given those that have had lookalikes (see Pack), which the statements get from `incoming_lookalike`,
-             and those of them in which a lookalike was a blob or an empty text. Only these may need a note
-    notes    collects what these statements say about lookalikes, with `note`
+             and those of them in which a lookalike was a blob or an empty text
+    notes    collects the words that these statements `note`
 
     `may_try_insert`: a plain INSERT either does the same as the steps, or fails and leaves no trace, as long as
     there are no lookalikes.
@@ -55,7 +56,7 @@ class Merge(NamedTuple):
     columns: Sequence[str]
     updated: Sequence[str]
     steps: Callable[[Collection[int], Collection[int], Collection[int]], Sequence[str]]
-    notes: set[tuple[Value, ...]]
+    notes: set[str]
     may_try_insert: bool
 
 
@@ -69,12 +70,12 @@ def incoming_lookalike(place: int) -> str:
     return f"NEW.{_LOOKALIKE}{place}"
 
 
-def note(place: int, clauses: str) -> str:
-    """A step that notes this place and the type of its lookalike, if a SELECT with these clauses finds a row."""
-    return f"INSERT INTO {_NOTES} SELECT {place}, typeof({incoming_lookalike(place)}) {clauses}"
+def note(words: str, clauses: str = "") -> str:
+    """A step that notes the words in this SQL expression, if a SELECT with these clauses has a row."""
+    return f"INSERT INTO {_NOTES} SELECT {words} {clauses}"
 
 
-def _may_need_a_note(lookalike: Value) -> bool:
+def _is_blob_or_empty(lookalike: Value) -> bool:
     return isinstance(lookalike, bytes) or lookalike == ""
 
 
@@ -90,7 +91,7 @@ class MergeStatement(InsertStatement):
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
         self._ambiguous: list[int] = []  # places that have had lookalikes
-        self._noted: set[int] = set()  # those of them that may need a note
+        self._odd: set[int] = set()  # those of them in which one was a blob or an empty text
         self._setups: dict[str, str] = {}  # by the name of the temporary table
 
     def samples(self) -> list[tuple[str, int]]:
@@ -108,7 +109,7 @@ class MergeStatement(InsertStatement):
                 return
         for pack in self._to_send:
             self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
-            self._noted.update(place for place, column in pack.lookalikes.items() if any(map(_may_need_a_note, column)))
+            self._odd.update(place for place, column in pack.lookalikes.items() if any(map(_is_blob_or_empty, column)))
         name = self._incoming
         if name not in self._setups:
             self._setups[name] = self._setup(name)
@@ -116,18 +117,15 @@ class MergeStatement(InsertStatement):
         connection.exec(self._setups[name], reply_timeout=reply_timeout())
         row = f"({','.join('?' * (self.width + len(self._ambiguous)))})"
         sql = f"INSERT INTO {name} VALUES{','.join([row] * self._to_send[0].count)}"
-        if not self._ambiguous:
-            super().send(connection, Statement(sql), reply_timeout)
-            return
         while self._to_send:
             self._send_next(connection, sql, self._to_send[0].with_lookalikes(self._ambiguous), reply_timeout)
         notes = connection.query(f"SELECT DISTINCT * FROM {_NOTES}", reply_timeout=reply_timeout())
-        self._merge.notes.update(notes.fetchall())
+        self._merge.notes.update(word for (words,) in notes.fetchall() for word in str(words).split())
 
     @property
     def _incoming(self) -> str:
         """The name of the temporary table. Other steps get another one."""
-        return f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}_{len(self._noted)}"
+        return f"{_INCOMING}_{len(self._unused)}_{len(self._ambiguous)}_{len(self._odd)}"
 
     def _send_literals(
         self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
@@ -147,9 +145,9 @@ class MergeStatement(InsertStatement):
         merge = self._merge
         columns = [f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns)]
         columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._ambiguous]
-        steps = "; ".join(merge.steps(self._unused, self._ambiguous, self._noted))
+        steps = "; ".join(merge.steps(self._unused, self._ambiguous, self._odd))
         return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {", ".join(columns)} FROM {merge.table} LIMIT 0;
-            CREATE TEMP TABLE IF NOT EXISTS {_NOTES}(place, type);
+            CREATE TEMP TABLE IF NOT EXISTS {_NOTES}(words);
             CREATE TEMP TRIGGER IF NOT EXISTS {name} BEFORE INSERT ON {name} BEGIN {steps}; END;
             DELETE FROM {name}; DELETE FROM {_NOTES}"""
 

@@ -57,6 +57,8 @@ class Pack:
 
     def with_lookalikes(self, places: Sequence[int]) -> Pack:
         """A pack whose rows have the lookalikes of these columns as further values."""
+        if not places:
+            return self
         columns = [self.values[place :: self.width] for place in range(self.width)]
         columns += [self.lookalikes.get(place, [None] * self.count) for place in places]
         return Pack(list(chain.from_iterable(zip(*columns, strict=True))), len(columns), self.origin)

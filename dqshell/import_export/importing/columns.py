@@ -41,6 +41,7 @@ from .table import (
     column_types,
     create_table,
     is_number,
+    is_number_with_comma,
     is_quantity,
 )
 
@@ -190,12 +191,16 @@ class ColumnChoice:
         sentences = []
         for name, value in islice(obstacles.items(), _MAX_EXPLAINED_COLUMNS):
             reason = "would change as a number" if is_number(value) else "is not a number"
+            if is_number_with_comma(value):
+                reason = "has a comma"
             sentences.append(f"{name} is TEXT, because {reprlib.repr(value)} {reason}")
         if len(obstacles) > _MAX_EXPLAINED_COLUMNS:
             sentences.append(f"{len(obstacles)} columns in all are TEXT for such reasons")
         notice = f"the column {'; '.join(sentences)}"
-        if not all(map(is_number, obstacles.values())):
+        if not all(is_number(value) or is_number_with_comma(value) for value in obstacles.values()):
             notice += ". If a text stands for NULL, name it with `--null TEXT`"
+        if any(map(is_number_with_comma, obstacles.values())):
+            notice += ". To store such a value as a number, write it like 1234.5, drop the table and import again"
         if numeric := {name: "numeric" for name, value in obstacles.items() if is_quantity(value)}:
             types = ",".join(f"{name}={kind}" for name, kind in (self._plan.named_types | numeric).items())
             again = "import again" if self._loading.resuming else "use the import subcommand"

@@ -3,16 +3,16 @@
 Only the keys count for which the file has all columns. They are tried in turn, and the first that finds a row decides.
 If the record has another row's value for a second key, the update violates that key, and the record is a bad one.
 
-A field that is what `export` writes for the present value leaves that value alone (see lookalikes.py).
+The rules are in docs/guides/data.md. A field that can be read in two ways (see lookalikes.py) leaves the present value
+alone if it is one of the two, and otherwise gets the type of that value.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from itertools import islice, pairwise
 
-from ...driver import Value
 from ...driver.bulk.batch import DEFAULT
 from ...driver.bulk.merge import Merge, incoming_lookalike, incoming_value, note
 from ...errors import DataError, InterfaceError
@@ -23,7 +23,7 @@ from ...sqltext.schema import SchemaReader
 from ...sqltext.tokens import tokens
 from .json_records import parse
 from .keys import Key, TableKeys
-from .lookalikes import is_garbled_to, is_same
+from .lookalikes import are_same, is_garbled_to, is_number_text
 from .plan import ImportPlan
 from .records import Record, Records
 from .table import MAX_COLUMNS, TargetTable, ask
@@ -32,6 +32,12 @@ _SAMPLE_OBJECTS = 1000  # of JSON, among which one must have a key
 _MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
 _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
 _NEXT_RECORD = "SELECT RAISE(IGNORE)"
+_IS_NUMBER = "IN ('integer', 'real')"
+
+# The words that the steps note. The first is for a record that was inserted with NULL in each of its keys. The others
+# are followed by the place of a field that looks like this, but was stored as something else.
+_KEYLESS = "keyless"
+BLOB, EMPTY, NUMBER = "blob", "empty", "number"
 
 
 def _same_id(column: str, value: str, key: Key) -> str:
@@ -44,9 +50,14 @@ def _same_id(column: str, value: str, key: Key) -> str:
     return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
 
 
-def _is_worth_a_note(place: int) -> str:
-    """The SQL for whether a field may stand for a blob or an empty text. Blobs sort after all other values."""
-    return f"({incoming_lookalike(place)} >= x'' OR {incoming_lookalike(place)} = '')"
+def _words(conditions: dict[str, str]) -> str:
+    """The SQL for a text with each of these words whose condition holds. A step for each would compile slowly."""
+    return joined(" || ", [f"CASE WHEN {when} THEN '{word} ' ELSE '' END" for word, when in conditions.items()])
+
+
+def _lacks_each(keys: Sequence[Key], is_missing: Callable[[str], str]) -> str:
+    """The condition that each of the keys has a term for which `is_missing` holds."""
+    return " AND ".join(f"({' OR '.join(is_missing(term) for term, _ in key.terms)})" for key in keys)
 
 
 class Conflicts:
@@ -56,7 +67,10 @@ class Conflicts:
         self._target = target
         self._plan = plan
         self._columns: Sequence[str] = ()  # those of the file
-        self._notes: set[tuple[Value, ...]] = set()
+        self._notes: set[str] = set()
+        self._number_places: Collection[int] = ()  # of columns without a type that hold numbers
+        self._has_keyless_rows = False
+        self.key_columns: list[str] = []  # those of the file's columns by which a record finds its row
         schema = SchemaReader(partial(ask, target.session))
         table = None if target.session.is_missing() else schema.table(target.name)
         if table is None:
@@ -116,8 +130,11 @@ class Conflicts:
             advice=f"To find a row, each record needs {', or '.join(keys)}. {advice}".rstrip(),
         )
 
-    def merge(self, columns: Sequence[str]) -> Merge:
-        """Prepare the session for records with these columns. Raises InterfaceError if they cover no key."""
+    def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:
+        """Prepare the session for records with these columns. Raises InterfaceError if they cover no key.
+
+        At the `number_places`, a number that is stored as a text is noted.
+        """
         keys = self._covered_by(columns)
         if not keys:
             raise self._no_key()
@@ -127,45 +144,87 @@ class Conflicts:
                 advice="Divide the columns among several files that each have the key. JSON also needs --columns.",
             )
         self._columns = columns
+        self._number_places = number_places
+        self.key_columns = [name for name in columns if any(name in key.columns for key in keys)]
+        self._has_keyless_rows = self._finds_keyless_row(keys)
         updated = []
         if self._plan.updates:
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
         ask(self._target.session, "PRAGMA temp_store=MEMORY")
-        may_try_insert = not (self._has_triggers or self._plan.form.is_json)
+        may_try_insert = not (self._has_triggers or self._plan.form.is_json or number_places or self._has_keyless_rows)
         return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
 
-    def stored_instead_of(self, type: str) -> set[str]:
-        """The columns that have got a new value from a field whose lookalike is a "blob", or an empty "text"."""
-        return {name for place, name in enumerate(self._columns) if (place, type) in self._notes}
+    def _may_be_null(self, key: Key) -> bool:
+        never_null = set(self._target.required)
+        if self._table.is_keyed_by_rowid:
+            never_null.update(self._table.primary_key)
+        return not set(map(quoted, never_null)).issuperset(term for term, _ in key.terms)
 
-    def _steps(self, unused: Collection[int], ambiguous: Collection[int], noted: Collection[int]) -> list[str]:
+    def _finds_keyless_row(self, keys: Sequence[Key]) -> bool:
+        """Whether the table has a row that these keys cannot find, so that its record would add it again."""
+        if self._plan.form.is_json:  # its records may leave out the others
+            keys = list(filter(self._may_be_null, keys))
+        if not keys or not all(map(self._may_be_null, keys)):
+            return False
+        empty = "NULL" if self._plan.form.marks_empty_texts else "''"
+        is_keyless = _lacks_each(keys, lambda term: f"({term}) IS NULL OR ({term}) = {empty}")
+        return bool(ask(self._target.session, f"SELECT 1 FROM {self._target.sql} WHERE {is_keyless} LIMIT 1"))
+
+    def stored_instead_of(self, kind: str) -> set[str]:
+        """The columns that have got another value from a field that looks like a BLOB, an EMPTY text or a NUMBER."""
+        return {name for place, name in enumerate(self._columns) if f"{kind}{place}" in self._notes}
+
+    @property
+    def has_added_keyless_rows(self) -> bool:
+        """Whether a record with NULL in its key was inserted into a table that had such a row before."""
+        return _KEYLESS in self._notes
+
+    def _steps(self, unused: Collection[int], ambiguous: Collection[int], odd: Collection[int]) -> list[str]:
         columns = self._columns
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
         lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
         new_row = self._new_row(given)
+        surprises = self._surprises(odd)
+        may_be_missing = [] if self._plan.form.marks_empty_texts else [columns[place] for place in odd]
         steps: list[str] = []
-        for key in self._covered_by(list(given)):
+        keys = self._covered_by(list(given))
+        for key in keys:
             changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
-            for match in self._matches(key, given, lookalikes):
-                steps += self._notes_of_update(match, changes, noted)
+            for match in self._matches(key, given, lookalikes, may_be_missing):
+                steps += self._notes_of_update(match, changes, surprises)
                 steps += self._steps_for_existing_row(match, changes)
-        steps += [note(place, f"WHERE {_is_worth_a_note(place)}") for place in noted]
+        notes = {word: when for word, _, when in surprises}
+        if self._has_keyless_rows and keys and all(map(self._may_be_null, keys)):
+            notes[_KEYLESS] = _lacks_each(keys, lambda term: f"{self._keys.value_of(term, new_row)} IS NULL")
         names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
         if self.has_ignoring_trigger:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
-        return steps
+        return [*steps, note(_words(notes))] if notes else steps
 
-    def _notes_of_update(self, match: str, changes: dict[str, str], noted: Collection[int]) -> Iterator[str]:
-        """Steps that note where a column gets a new value, which is not the lookalike."""
-        for place in noted:
-            name = self._columns[place]
-            if value := changes.get(name):
-                is_other = f"NOT {is_same(quoted(name), value)} AND {value} IS NOT {incoming_lookalike(place)}"
-                yield note(place, f"FROM {self._target.sql} WHERE {match} AND {_is_worth_a_note(place)} AND {is_other}")
+    def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
+        """What to note if a field's value is stored: each word, with the place of its field and its condition."""
+        looks = [(BLOB, place, f"typeof({incoming_lookalike(place)}) = 'blob'") for place in odd]
+        looks += [(EMPTY, place, f"{incoming_lookalike(place)} = ''") for place in odd]
+        looks += [(NUMBER, place, is_number_text(incoming_value(place))) for place in self._number_places]
+        return [(f"{kind}{place}", place, when) for kind, place, when in looks]
 
-    def _matches(self, key: Key, given: dict[str, str], lookalikes: dict[str, str]) -> Iterator[str]:
+    def _notes_of_update(
+        self, match: str, changes: dict[str, str], surprises: Sequence[tuple[str, int, str]]
+    ) -> Iterator[str]:
+        """A step that notes the surprises of the columns that change to their field's value, and not its lookalike."""
+        notes = {}
+        for word, place, when in surprises:
+            name, value = self._columns[place], incoming_value(place)
+            if name in changes:
+                notes[word] = f"{when} AND NOT {are_same({name: value})} AND {changes[name]} IS {value}"
+        if notes:
+            yield note(_words(notes), f"FROM {self._target.sql} WHERE {match}")
+
+    def _matches(
+        self, key: Key, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
+    ) -> Iterator[str]:
         """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes."""
         new_row = self._new_row(given)
         is_given = ""
@@ -173,7 +232,12 @@ class Conflicts:
             is_given = "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
         yield self._keys.match(key, new_row) + is_given
         if others := {name: f"ifnull({lookalikes[name]}, {given[name]})" for name in key.columns if name in lookalikes}:
-            yield self._keys.match(key, new_row, new_row | others) + is_given
+            match = self._keys.match(key, new_row, new_row | others) + is_given
+            # An empty field is NULL, which is no key. It stands for an empty text only in that row's unedited export.
+            if filled := [f"{lookalikes[name]} IS NOT ''" for name in others if name in may_be_missing]:
+                values = {name: self._new_value(name, given[name], lookalikes.get(name)) for name in given}
+                match += f" AND ({' AND '.join(filled)} OR {are_same(values)})"
+            yield match
 
     def _new_row(self, given: dict[str, str]) -> dict[str, str]:
         """The value of each column if the record is inserted."""
@@ -186,17 +250,20 @@ class Conflicts:
         for name, value in given.items():
             if key.fixes(name):
                 continue
-            changes[name] = self._new_value(quoted(name), value, lookalikes.get(name))
+            changes[name] = self._new_value(name, value, lookalikes.get(name))
             if name in self._table.primary_key:
                 changes[name] = _same_id(name, changes[name], key)
         return changes
 
-    def _new_value(self, old: str, value: str, lookalike: str | None) -> str:
-        """An unedited field keeps the old value. Where the row has a blob, other hex digits are a blob, too."""
+    def _new_value(self, name: str, value: str, lookalike: str | None) -> str:
+        """An unedited field keeps the old value. A blob that replaces a blob stays one, and so does a number."""
+        old = quoted(name)
         cases = f"WHEN {is_garbled_to(old, value, self._plan.form)} THEN {old}"
         if lookalike:
-            cases += f" WHEN {old} IS NOT NULL AND {is_same(old, lookalike)} THEN {old}"
+            cases += f" WHEN {old} IS NOT NULL AND {are_same({name: lookalike})} THEN {old}"
             cases += f" WHEN typeof({old}) = 'blob' AND typeof({lookalike}) = 'blob' THEN {lookalike}"
+            are_numbers = f"typeof({old}) {_IS_NUMBER} AND typeof({lookalike}) {_IS_NUMBER}"
+            cases += f" WHEN {are_numbers} AND typeof({value}) = 'text' THEN {lookalike}"
         return f"CASE {cases} ELSE {self._unless_absent(value, old)} END"
 
     def _unless_absent(self, value: str, otherwise: str) -> str:
@@ -211,8 +278,7 @@ class Conflicts:
             assignments = ", ".join(f"{quoted(name)} = {value}" for name, value in changes.items())
             update = f"UPDATE{self._or_abort} {table} SET {assignments} WHERE {match}"
             if self._has_triggers:  # they would change something, such as a timestamp, for an unedited record
-                unchanged = [is_same(quoted(name), value) for name, value in changes.items()]
-                update += f" AND NOT ({joined(' AND ', unchanged)})"
+                update += f" AND NOT {are_same(changes)}"
             yield update
             yield f"{_NEXT_RECORD} WHERE changes()"
         if not changes or self._has_triggers:

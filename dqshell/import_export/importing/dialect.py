@@ -54,6 +54,11 @@ class Form:
         return self.format in ("jsonl", "json")
 
     @property
+    def marks_empty_texts(self) -> bool:
+        """Whether a missing value is never written like an empty text."""
+        return self.has_nulls and not (self.has_gaps or self.is_like_list)
+
+    @property
     def has_only_texts(self) -> bool:
         """Whether all fields are texts. Those of JSON and of spreadsheets have types."""
         return self.format in ("csv", "tsv")

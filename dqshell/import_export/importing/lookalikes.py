@@ -3,23 +3,29 @@ r"""Recognise the value of a row in a field, although an import would store anot
 `export` writes some different values alike: the blob x'41' and the text '\x41', or in csv the number 1 and the text
 '1'. An import must choose one of the two. The other is the field's lookalike. With --on-conflict, it travels beside the
 value, so that a row that has it is found by it, and keeps it. Most fields have none.
+
+Outside of keys, 2.50 has the lookalike 2.5, too, so that it can replace a number. As a key, it finds no such row.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
+from math import isfinite
 
 from ...driver import Value
 from ...driver.bulk.pack import JoinedPack, Pack
 from ...render.values import MIN_ROUNDED_INTEGER, real_text
+from ...sqltext.chains import joined
+from ...sqltext.quoting import quoted
 from ..column_kinds import converts_nothing, is_for_numbers
 from .dialect import Form
+from .table import is_quantity
 
 _HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
 _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
-_LINE_LIKE_A_NUMBER = re.compile(r"\n-?[0-9][0-9.]*(?:\n|e[-+]?[0-9]+\n)").search
+_LINE_LIKE_A_NUMBER = re.compile(r"\n[-+ ]*[0-9.]+(?:\n|[eE ][-+]?[0-9]* *\n)").search
 
 
 def is_hex_blob(value: Value) -> bool:
@@ -28,10 +34,14 @@ def is_hex_blob(value: Value) -> bool:
 
 
 class Lookalikes:
-    """Finds the lookalikes of the fields for columns of these declared types. `null` is the text that means NULL."""
+    """Finds the lookalikes of the fields for columns of these declared types.
 
-    def __init__(self, kinds: Sequence[str], form: Form, null: str | None) -> None:
+    `null` is the text that means NULL, and `keys` has the places of the columns by which a record finds its row.
+    """
+
+    def __init__(self, kinds: Sequence[str], form: Form, null: str | None, keys: Collection[int]) -> None:
         self._width = len(kinds)
+        self._keys = keys
         self._form = form
         self._null = null
         self._untyped = {place for place, kind in enumerate(kinds) if converts_nothing(kind)}
@@ -63,7 +73,7 @@ class Lookalikes:
         if not isinstance(field, str):
             # A spreadsheet does not tell 1.0 from 1.
             is_whole = form.format == "xlsx" and isinstance(field, int) and place in self._untyped
-            return float(field) if is_whole else None
+            return float(field) if is_whole and float(field) == field else None
         if field == self._null:
             return None
         if not isinstance(value, str):
@@ -75,6 +85,8 @@ class Lookalikes:
             return field.encode("cp1252", "replace").decode("utf-8", "surrogateescape")
         if place in self._untyped and not form.is_json:
             number = _number_written_as(field)
+            if number is None and place not in self._keys and form.has_only_texts:
+                return _quantity(field)
             # A spreadsheet gets a text only for a number that it cannot hold.
             if number is not None and (form.has_only_texts or abs(number) >= MIN_ROUNDED_INTEGER):
                 return number
@@ -89,14 +101,29 @@ def _number_written_as(text: str) -> int | float | None:
     return None
 
 
+def _quantity(text: str) -> int | float | None:
+    """The number of a text such as 2.50 or 1e3. A code such as 007 has none, because it would lose digits."""
+    if not is_quantity(text) or not isfinite(float(text)):
+        return None
+    return float(text) if any(mark in text for mark in ".eE") else int(text)
+
+
 def _bare(column: str) -> str:
     """The SQL for its value without its affinity and collation. COLLATE would spread to the comparisons around it."""
     return f"ifnull({column}, NULL)"
 
 
-def is_same(old: str, value: str) -> str:
-    """The SQL for whether a column has exactly this value, whatever its affinity and its collation are."""
-    return f"({_bare(old)} IS {value} AND typeof({old}) = typeof({value}))"
+def are_same(values: Mapping[str, str]) -> str:
+    """The SQL for whether these columns have exactly these values, whatever their affinities and collations are."""
+    columns = {quoted(name): value for name, value in values.items()}
+    same = [f"{_bare(old)} IS {value} AND typeof({old}) = typeof({value})" for old, value in columns.items()]
+    return f"({joined(' AND ', same)})"
+
+
+def is_number_text(value: str) -> str:
+    """The SQL for whether a value is a number as a text, also with commas. The comparison converts only such a text."""
+    digits = f"replace({value}, ',', '')"
+    return f"(typeof({value}) = 'text' AND {digits} = CAST({digits} AS NUMERIC))"
 
 
 def is_garbled_to(old: str, value: str, form: Form) -> str:

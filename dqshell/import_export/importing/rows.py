@@ -65,6 +65,8 @@ class RowMaker:
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
         self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
+        self.number_places: Collection[int] = ()  # of columns that hold numbers, but do not convert a text to one
+        self.number_texts: set[str] = set()  # those of them that have got a number as a text
         self.lookalikes: Lookalikes | None = None  # is needed if the table may have the rows already
         self.names = [name for name, _ in columns]
         self.records = records
@@ -125,7 +127,7 @@ class RowMaker:
         if self._objects is None and self._is_begun:
             taken = self.records.take(number, self.width)
             if taken is not None:
-                return self._chunk(taken.count, taken.origin, lambda: self._pack(taken))
+                return self._chunk(taken.count, taken.origin, lambda: self._note_number_texts(self._pack(taken)))
         if not may_wait:
             return None
         self._is_begun = True
@@ -145,7 +147,14 @@ class RowMaker:
     def pack_records(self, records: Sequence[Record]) -> Pack:
         """The rows for these records. Raises DataError."""
         fields = list(chain.from_iterable(map(self._fields, records)))
-        return self._converted(Pack(fields, self.width, records.__getitem__))
+        return self._note_number_texts(self._converted(Pack(fields, self.width, records.__getitem__)))
+
+    def _note_number_texts(self, pack: Pack) -> Pack:
+        for place in self.number_places:
+            name = self.names[place]
+            if name not in self.number_texts and any(map(_is_number_text, pack.values[place :: self.width])):
+                self.number_texts.add(name)
+        return pack
 
     def _converted(self, fields: Pack) -> Pack:
         pack = Pack(self._values(fields.values), self.width, fields.origin)  # type: ignore[arg-type]
@@ -263,6 +272,10 @@ class RowMaker:
             self.example = f"{value!r:.60} in {name}"
         self.odd += 1
         return value
+
+
+def _is_number_text(value: Value) -> bool:
+    return isinstance(value, str) and _is_number(value.replace(",", "")) is not None
 
 
 def _unless_default(convert: Callable[[Value], Value]) -> Callable[[Value], Value]:

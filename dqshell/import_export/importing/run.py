@@ -16,7 +16,7 @@ from ...sqltext.quoting import quoted
 from ...wording import counted, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
-from .conflicts import Conflicts
+from .conflicts import BLOB, EMPTY, NUMBER, Conflicts
 from .json_records import UnknownKeys
 from .loading import ORDER_ADVICE, Loading
 from .lookalikes import Lookalikes
@@ -70,7 +70,7 @@ class Import:
                 # After the last commit, an interrupt is no failure: whoever ran it again would have all rows twice.
                 is_too_late = self._loading.is_complete and isinstance(error, (Cancelled, Interrupted))
                 if not is_too_late:
-                    self._warn_of_hex_texts()
+                    self._report_surprises()
                     raise self._with_progress(error) from None
                 self._conclude(self._console.clock() - begun)
             finally:
@@ -100,9 +100,12 @@ class Import:
 
     def _load(self, source: ImportSource, records: Records, columns: Columns, already_read: list[Record]) -> None:
         plan = self._plan
+        number_places = []
+        if plan.form.has_only_texts and not self._choice.has_created_table:
+            number_places = self._table.untyped_with_numbers(columns)
         merge = None
         if self._conflicts:
-            merge = self._conflicts.merge([name for name, _ in columns])
+            merge = self._conflicts.merge([name for name, _ in columns], number_places)
             self._loading.updates = bool(merge.updated)
         required: frozenset[str] = frozenset()
         if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
@@ -114,8 +117,11 @@ class Import:
         # An update keeps each column that a record leaves out, whether it has a default or not.
         optional = range(len(columns)) if merge and plan.form.is_json else defaults
         rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read, optional)
-        if merge:
-            rows.lookalikes = Lookalikes([kind for _, kind in columns], plan.form, plan.null)
+        if self._conflicts:
+            keys = {rows.names.index(name) for name in self._conflicts.key_columns}
+            rows.lookalikes = Lookalikes([kind for _, kind in columns], plan.form, plan.null, keys)
+        else:
+            rows.number_places = number_places
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
         self._loading.run(
@@ -165,14 +171,15 @@ class Import:
             self._console.notice(f"{self._plan.file} has no records: nothing was imported")
             return
         self._loading.settle()
-        self._warn_of_hex_texts()
+        self._report_surprises()
         self._report_oddities(rows)
         speed = f"in {seconds:.1f} s"
         if seconds >= 1:
             speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
         summary = f"{counted(self._loading.imported, 'row')} imported into {self._table.shown} {speed}"
         if self._conflicts:
-            fate = "updated" if self._loading.updates else "already there"
+            # To tell these two apart would make the leader do about 15 % more work.
+            fate = "updated or unchanged" if self._loading.updates else "already there"
             summary += f": {bulk.applied:,} new, {bulk.not_new:,} {fate}"
             if self._conflicts.has_ignoring_trigger and bulk.not_new:
                 summary += " or ignored by a trigger"
@@ -186,17 +193,34 @@ class Import:
             cause = "A rejected row refers to one that is missing, or comes in a later batch."
             self._console.tell("hint", f"{cause} {ORDER_ADVICE}", shown=True)
 
-    def _warn_of_hex_texts(self) -> None:
-        if self._rows is None or self._loading.bulk is None or not self._loading.imported:
+    def _report_surprises(self) -> None:
+        """Say what was stored in another way than the user expects. That also holds for an import that ends early."""
+        rows, table = self._rows, self._table.shown
+        if rows is None or self._loading.bulk is None or not self._loading.imported:
             return
-        names = self._conflicts.stored_instead_of("blob") if self._conflicts else self._rows.hex_texts
-        if names:
+        blobs, numbers = rows.hex_texts, rows.number_texts
+        if self._conflicts:
+            blobs, numbers = map(self._conflicts.stored_instead_of, (BLOB, NUMBER))
+        if blobs:
             warning = (
-                rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(names)}. "
+                rf"fields that look like blobs (\x and hex digits) were stored as texts in the {named_columns(blobs)}. "
                 "If all such texts there are blobs, run this SQL, which needs SQLite 3.41 on the server:"
             )
-            repairs = [_turning_into_blobs(self._table.shown, identifier(name)) for name in sorted(names)]
+            repairs = [_turning_into_blobs(table, identifier(name)) for name in sorted(blobs)]
             self._console.warning("\n  ".join([warning, *repairs]))
+        if numbers:
+            notice = (
+                f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers. "
+                "There, the text '9' is greater than 10. To convert all texts that SQLite can read as numbers "
+                "(007 becomes 7), run this SQL:"
+            )
+            repairs = [_turning_into_numbers(table, identifier(name)) for name in sorted(numbers)]
+            self._console.caveat("\n  ".join([notice, *repairs]))
+        if self._conflicts and self._conflicts.has_added_keyless_rows:
+            self._console.caveat(
+                f"records with NULL in the key ({named_columns(self._conflicts.key_columns)}) find no row, and were "
+                f"added as new rows. The table {table} already had rows with an empty key, so check it for duplicates"
+            )
 
     def _report_oddities(self, rows: RowMaker) -> None:
         """Point out what was imported, but may not be what the user wanted."""
@@ -211,7 +235,7 @@ class Import:
                 f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
             )
         if self._conflicts:
-            rows.emptied &= self._conflicts.stored_instead_of("text")
+            rows.emptied &= self._conflicts.stored_instead_of(EMPTY)
         if rows.emptied:
             emptied = f"empty fields became NULL in the numeric {named_columns(rows.emptied)}"
             if self._choice.has_created_table and self._plan.types == DETECTED:
@@ -271,6 +295,11 @@ class Import:
 def _turning_into_blobs(table: str, column: str) -> str:
     blob = f"unhex(substr({column}, 3))"
     return rf"UPDATE {table} SET {column} = {blob} WHERE substr({column}, 1, 2) = '\x' AND {blob} NOT NULL;"
+
+
+def _turning_into_numbers(table: str, column: str) -> str:
+    number = f"CAST({column} AS NUMERIC)"
+    return f"UPDATE {table} SET {column} = {number} WHERE typeof({column}) = 'text' AND {column} = {number};"
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:

@@ -17,11 +17,12 @@ from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError
 from ...render.literals import identifier
 from ...render.values import real_text
+from ...sqltext.chains import joined
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ...system.interrupts import raise_if_interrupted
 from ...wording import listed, plural
-from ..column_kinds import STRICT_ANY
+from ..column_kinds import STRICT_ANY, converts_nothing
 from .records import Records
 
 MAX_COLUMNS = 2000  # of a table in SQLite
@@ -29,6 +30,7 @@ _MAX_LEADING_ZEROS = 10  # that are tried before the number of a repeated name
 _COLUMNS_PER_LINE = 4  # columns of a CREATE TABLE
 _RECORDS_AT_ONCE = 1000
 _MAX_NAMED_COLUMNS = 5
+_SAMPLE_VALUES = 100_000  # of a table, among which numbers are looked for
 
 
 def check_number(columns: int) -> None:
@@ -106,6 +108,17 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
+    def untyped_with_numbers(self, columns: Sequence[tuple[str, str]]) -> list[int]:
+        """The places of those columns that keep a text as it is, but have a number in one of the first rows."""
+        untyped = {place: quoted(name) for place, (name, kind) in enumerate(columns) if converts_nothing(kind)}
+        entry = SchemaReader(partial(ask, self.session)).find(self.name, "table") if untyped else None
+        if entry is None or not entry.is_stored_table:
+            return []
+        flags = joined(" || ", [f"ifnull(max(typeof({name}) IN ('integer', 'real')), 0)" for name in untyped.values()])
+        sample = f"SELECT {', '.join(untyped.values())} FROM {self.sql} LIMIT {_SAMPLE_VALUES // len(untyped)}"
+        [(found,)] = ask(self.session, f"SELECT {flags} FROM ({sample})")
+        return [place for place, flag in zip(untyped, str(found), strict=True) if flag == "1"]
+
     @cached_property
     def foreign_keys(self) -> list[ForeignKey]:
         return SchemaReader(partial(ask, self.session)).foreign_keys(self.name)
@@ -169,6 +182,7 @@ _TYPES = {
     frozenset((_INTEGER, _FRACTION)): "NUMERIC",
 }
 _NUMBER = re.compile(r" *[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)? *")
+_WITH_COMMA = re.compile(r" *[-+]?[0-9]+(?:(?:[.\s'][0-9]{3})*,[0-9]+|(?:,[0-9]{3})+(?:\.[0-9]+)?) *")
 # Digits that a number would lose, as in a postcode, a telephone number or a long account number.
 _CODE = re.compile(r" *(?:-?0[0-9]|\+[0-9]+ *$|[-+]?[0-9]{19}|[-+]?(?=[0-9]*\.)[0-9.]{18,}[1-9])")
 
@@ -176,6 +190,11 @@ _CODE = re.compile(r" *(?:-?0[0-9]|\+[0-9]+ *$|[-+]?[0-9]{19}|[-+]?(?=[0-9]*\.)[
 def is_number(text: str) -> bool:
     """Whether a numeric column would store this text as a number."""
     return _NUMBER.fullmatch(text) is not None
+
+
+def is_number_with_comma(text: str) -> bool:
+    """Whether this is a number such as 1,5 or 1.234,50 or 1,234.50, which SQLite cannot read."""
+    return _WITH_COMMA.fullmatch(text) is not None
 
 
 def is_quantity(text: str) -> bool:
@@ -241,7 +260,8 @@ def _note_codes(obstacles: dict[int, str], fields: Sequence[str | None], width: 
 
 
 def _are_mostly_numbers(texts: Sequence[str]) -> bool:
-    return 2 * sum(map(is_number, texts)) > len(texts) - texts.count("")
+    numbers = sum(is_number(text) or is_number_with_comma(text) for text in texts)
+    return 2 * numbers > len(texts) - texts.count("")
 
 
 def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
