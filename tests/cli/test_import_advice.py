@@ -35,6 +35,7 @@ def test_types_can_be_combined_and_are_checked(run):
 
 
 def test_a_header_with_another_name_gets_a_warning_and_the_options_for_it(run):
+    assert run("'UPDATE books SET id = NULL'").code == 0  # beside a number, the new ids would get a notice
     said = run("-q import - books", stdin="Title,No.\nUlysses,2\n").stderr
     assert said == Facts("warning", "line 1", "header")
     assert run(f"-q import - books {said.splitlines()[-1]}", stdin="Title,No.\nUlysses,2\n").stderr == ""

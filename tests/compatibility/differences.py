@@ -77,6 +77,13 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "In a column without a type, `import` replaced a number by a text, and added texts to numbers in silence.",
+        {
+            "de4d7f1": """test_edits_are_applied_however_small_they_are
+                test_a_header_with_another_name_gets_a_warning_and_the_options_for_it""",
+        },
+    ),
+    Difference(
         "Only wording: in the notices of `sandbox up --tls` and `doctor`, the command has a line of its own.",
         {
             "52c5e1b": """test_a_sandbox_with_tls_is_reached_by_its_name

@@ -84,13 +84,14 @@ class Lookalikes:
         if form.is_assumed_cp1252 and not field.isascii():  # `export` writes a text that is not UTF-8 as it is
             return field.encode("cp1252", "replace").decode("utf-8", "surrogateescape")
         if place in self._untyped and not form.is_json:
-            number = _number_written_as(field)
-            if number is None and place not in self._keys and form.has_only_texts:
-                return _quantity(field)
-            # A spreadsheet gets a text only for a number that it cannot hold.
-            if number is not None and (form.has_only_texts or abs(number) >= MIN_ROUNDED_INTEGER):
-                return number
+            return self._number(field, place)
         return None
+
+    def _number(self, text: str, place: int) -> int | float | None:
+        number = _number_written_as(text)
+        if not self._form.has_only_texts:  # a spreadsheet gets a text only for a number that it cannot hold
+            return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
+        return _quantity(text) if number is None and place not in self._keys else number
 
 
 def _number_written_as(text: str) -> int | float | None:
