@@ -141,7 +141,7 @@ def test_one_notice_names_the_columns_in_which_numbers_became_texts_and_its_sql_
     first = [0, 5, 0.5, "5"]
     fill(tables, '(id INTEGER PRIMARY KEY, "my qty", words, texts)', [first])
     fields = random.choices(["8", "-3", "2.50"], k=9)
-    rows = [[id, field, random.choice(["a", "10.0.0.1", "2027-01-04"]), "6"] for id, field in enumerate(fields, 1)]
+    rows = [[id, field, random.choice(["a", "1.2.3", "2027-01-04"]), "6"] for id, field in enumerate(fields, 1)]
     said = load(tables, separator, [["id", "my qty", "words", "texts"], *rows], "-q", "--batch", "4", *options)
     notice, repair = said.splitlines()
     assert (notice, content(tables)) == (Facts("texts", "column my qty"), shown([first, *rows]))
