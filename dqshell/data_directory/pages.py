@@ -199,6 +199,7 @@ def _database_pages(
     stream: _Stream, main_size: int, wal_size: int, offset: int, together: int
 ) -> Iterator[tuple[int, bytes]]:
     """Yield the pages of a database with these sizes, in order. A later page replaces one with the same number."""
+    size = 0
     if main_size:
         # The size of the pages is in the first one. No page has less than 512 bytes, and each size is a power of two.
         head = stream.take(512)
@@ -212,7 +213,25 @@ def _database_pages(
         for number in range(2, end, together):
             yield number, stream.take(size * min(together, end - number))
     if wal_size:
-        yield from _wal_pages(stream, wal_size)
+        yield from _checked_wal_pages(stream, main_size, wal_size, size)
+
+
+def _checked_wal_pages(stream: _Stream, main_size: int, wal_size: int, size: int) -> Iterator[tuple[int, bytes]]:
+    """Yield the pages of a snapshot's WAL, if they fit a main file with pages of this size (0 if it has none).
+
+    The checksum of a snapshot comes at its end, if it has one. So the numbers may be anything, and a collector that
+    believed them would make room for terabytes.
+    """
+    for number, page in _wal_pages(stream, wal_size):
+        offset = stream.position - len(page) - _FRAME_HEADER_BYTES
+        if size and len(page) != size:
+            raise Damaged(f"the WAL has pages of {len(page)} bytes, and its database pages of {size}", offset)
+        # Each page beyond the main file is in the WAL, except for the one that SQLite reserves for locks.
+        if not 1 <= number <= (main_size + wal_size) // len(page) + 1:
+            raise Damaged(f"the WAL has a page with the impossible number {number}", offset)
+        if number == 1 and not page.startswith(MAGIC):
+            raise Damaged("the WAL has a first page that is not SQLite's", offset)
+        yield number, page
 
 
 def _wal_pages(stream: _Stream, length: int) -> Iterator[tuple[int, bytes]]:
