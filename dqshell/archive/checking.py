@@ -84,7 +84,8 @@ def _check_run(
                 problems.unchecked.append(subject + note.what)
         for finding in directory.damage:
             if finding.kind != "behind":
-                problems.texts.append(f"{_name_in_archive(files, finding.file)}: {finding.what}")
+                verdict = " is damaged" if finding.kind in ("corrupt", "cut-off", "format") else ""
+                problems.texts.append(f"{_name_in_archive(files, finding.file)}{verdict}: {finding.what}")
             if finding.kind == "unreadable":
                 problems.has_damaged_file = True
 

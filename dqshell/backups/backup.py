@@ -294,6 +294,16 @@ def has_manifest(path: str) -> bool:
 def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: str = "") -> Manifest:
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong. `plain`: the path of its content, if it is compressed."""
+    manifest = compare_with_manifest(path, progress)
+    verdict = check_file(plain or path, progress)
+    verdict.refuse_damage(path)
+    for line in verdict.notices(path):
+        notice(line)
+    return manifest
+
+
+def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
+    """Return the manifest of a backup. Raises Error if the backup is not as it was made."""
     manifest = read_manifest(path)
     size, digest = _size_and_digest(path, progress)
     if (size, digest) != (manifest.size, manifest.sha256):
@@ -310,10 +320,6 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):
             advice = "Move that file away to get the backup as it was made."
             raise Error(f"{path} is not the original backup: SQLite would apply {log} to it", advice=advice)
-    verdict = check_file(plain or path, progress)
-    verdict.refuse_damage(path)
-    for line in verdict.notices(path):
-        notice(line)
     return manifest
 
 

@@ -21,6 +21,9 @@ from ..system.scratch_folder import write_leaving_room
 from .piping import scratch_path
 
 _BEGINNING_BYTES = 1 << 14
+_SECTOR_BYTES = 512
+# How our backups begin: plain, and as gz, bz2, xz and zip.
+_SIGNATURES = (MAGIC, b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", compression.ZIP)
 
 
 def compress(backup: AtomicFile, progress: ReportProgress) -> None:
@@ -49,15 +52,30 @@ def why_not_sqlite_file(path: str) -> str:
         with explained("read", path):
             if not stat.S_ISREG(os.stat(path).st_mode):
                 return f"{path} is not a file"
-        head = _head_of(path)
-        if compression.is_compressed(head):
-            with closing(_content_of(path, path)) as pieces:
-                head = next(pieces)
+        head = checked_head(path, path)
     except Error as error:
         return error.message
     if not head:
         return f"{path} is empty"
     return "" if head == MAGIC else f"{path} is not an SQLite database"
+
+
+def checked_head(path: str, name: str) -> bytes:
+    """The first bytes of what a file contains, which tell its kind. `name`: what messages call it. Raises Error.
+
+    If they are damaged, it would be taken for another kind of file. So that raises Error, too.
+    """
+    head = _head_of(path, _SECTOR_BYTES)
+    if compression.is_compressed(head):
+        with closing(_content_of(path, name)) as pieces:
+            head = next(pieces)
+    if head == bytes(_SECTOR_BYTES):
+        raise Error(f"{name} is damaged: it begins with zeros")
+    for signature in _SIGNATURES:
+        difference = int.from_bytes(head[: len(signature)], "big") ^ int.from_bytes(signature, "big")
+        if difference.bit_count() == 1:
+            raise Error(f"{name} is damaged: a bit in its first bytes is wrong")
+    return head[: len(MAGIC)]
 
 
 @contextmanager
@@ -66,10 +84,11 @@ def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[st
 
     `name`: what messages call it, if not by its path. Raises Error.
     """
+    name = name or path
+    checked_head(path, name)
     if not compression.is_compressed(_head_of(path)):
         yield path
         return
-    name = name or path
     with scratch_path() as plain:
         with closing(_content_of(path, name)) as pieces, scratch_space(), open(plain, "xb") as file:
             if next(pieces) != MAGIC:
@@ -106,4 +125,7 @@ def _content_of(path: str, name: str) -> Generator[bytes]:
             while piece := content.read(PIECE_BYTES):
                 yield piece
     except Exception as reason:  # each library has its own errors
-        raise Error(f"{name} cannot be unpacked: {reason}") from None
+        is_unsupported = isinstance(reason, (ImportError, MemoryError, RuntimeError, ValueError))
+        if is_unsupported or getattr(reason, "errno", None):
+            raise Error(f"{name} cannot be unpacked: {reason}") from None
+        raise Error(f"{name} is damaged, and cannot be unpacked: {reason}") from None

@@ -24,6 +24,11 @@ def page_count(first_page: bytes) -> int:
     return int.from_bytes(first_page[28:32], "big")
 
 
+def written_by(first_page: bytes) -> int:
+    """The version of the SQLite that wrote the page, such as 3040001."""
+    return int.from_bytes(first_page[96:100], "big")
+
+
 def is_older(first_page: bytes, other: bytes) -> bool:
     """Whether a first page cannot have followed the other one: the database is smaller, and no VACUUM explains it."""
     if not 0 < page_count(first_page) < page_count(other) or any(other[AUTO_VACUUM_OFFSET : AUTO_VACUUM_OFFSET + 4]):

@@ -34,11 +34,14 @@ _TEXTS_OF_SUCCESS = {"not an error", "no more rows available", "another row avai
 _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN = "rows yielded", "no statement", "already open"
 _TELLING_TEXTS = ("no more rows available", "not an error", _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN)
 
+CORRUPT_VTAB = 267
+"""The only code for damage after which a connection and its transaction go on."""
+
 # The whole (extended) code is looked up first, then its low byte. Any other code leaves the outcome unknown.
 _WHOLE_CODES: dict[type[DatabaseError], tuple[int, ...]] = {
     ProgrammingError: (0, 1002),
     NotSupportedError: (1001, 1005),
-    OperationalError: (267,),
+    OperationalError: (CORRUPT_VTAB,),
     BusySnapshot: (517,),
     NotLeader: (8202, 10250),
     LeadershipLost: (8458, 10506),

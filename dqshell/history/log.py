@@ -235,7 +235,7 @@ class Log:
                 advice = f"To see what can be done, run:\n  {shell_command('dqshell', 'inspect', self.place.shown)}"
                 if isinstance(self.files, PackedFolder):
                     advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
-                raise InterfaceError(f"{context}: {finding.file}: {finding.what}", advice=advice)
+                raise InterfaceError(f"{context}: {finding.file} is damaged: {finding.what}", advice=advice)
 
     def segment_of(self, index: int) -> int:
         """Return the position in `segments`, `ends` and `times` of the segment with this entry."""

@@ -6,23 +6,25 @@ import os
 import sqlite3
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
+from itertools import islice
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
 from ..backups.companions import check_logs_are_readable, reading_options
 from ..backups.compressed import unpacked
-from ..data_directory.header import CHANGE_COUNTER_OFFSET, JOURNAL_MODE_OFFSET, database_size
+from ..data_directory.header import CHANGE_COUNTER_OFFSET, HEADER_SIZE, JOURNAL_MODE_OFFSET, database_size, written_by
 from ..data_directory.source import PIECE_BYTES
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
-from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError
+from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, ServerFailed
+from ..errors.server_codes import CORRUPT_VTAB, failure_class
 from ..recovery import soundness
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import open_database, scratch_database
-from ..recovery.unknown_schema import skip_unknown
+from ..recovery.unknown_schema import cannot_read, skip_unknown
 from ..sqltext.schema import SchemaObject
-from ..system.atomic_file import explained
+from ..system.atomic_file import MachineError, explained
 from ..system.interrupts import forget, note, raise_if_interrupted
 from ..system.progress import ReportProgress, ignore
 from ..system.shell_command import shell_command
@@ -40,6 +42,7 @@ _SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
 _ROWS_PER_RESPONSE = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_RESPONSE_ROWS = 20
 _STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's machine between two looks for an interrupt
+_MAX_CHECKED_BYTES = 16 << 20  # of a database that is checked unasked
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 
 
@@ -75,6 +78,7 @@ def _has_content(pages: Pages) -> bool:
 @contextmanager
 def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[FileNode]:
     """Yield a node that serves the database as it was after an entry. Raises Error."""
+    name = f"the database {database!r} in {log.place.shown}"
     file, connection = scratch_database("mode=rw")
     with file, closing(connection):
         try:
@@ -83,8 +87,9 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
             connection.execute("PRAGMA journal_mode=MEMORY")
             connection.execute("PRAGMA foreign_keys=ON")  # as on a node
         except sqlite3.Error as error:
-            raise Error(f"SQLite cannot open {database}: {error}") from None
-        yield FileNode(connection, address, file, unknown)
+            raise _cannot_open(name, error) from None
+        with _explaining_surprises(FileNode(connection, address, file, name, unknown)) as node:
+            yield node
 
 
 @contextmanager
@@ -104,8 +109,27 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
         try:
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:
-            raise Error(f"SQLite cannot open {os.path.abspath(path)}: {error}") from None
-        yield FileNode(connection, address, file, unknown)
+            raise _cannot_open(os.path.abspath(path), error) from None
+        yield stack.enter_context(_explaining_surprises(FileNode(connection, address, file, path, unknown)))
+
+
+def _cannot_open(name: str, error: sqlite3.Error) -> Error:
+    if soundness.is_damage(error):
+        return Error(f"{name} is damaged, and SQLite cannot open it: {error}")
+    return Error(f"SQLite cannot open {name}: {error}")
+
+
+@contextmanager
+def _explaining_surprises(node: FileNode) -> Iterator[FileNode]:
+    """Turn an unexpected exception into an Error if the database is damaged. If it is sound, that is a bug of ours.
+
+    SQLite returns what a damaged page seems to say, such as NULL in a column that is NOT NULL.
+    """
+    try:
+        yield node
+    except (AssertionError, AttributeError, LookupError, TypeError, ValueError):
+        node.check(node.name, ignore).refuse_damage(node.name)
+        raise
 
 
 def session_on(node: FileNode, database: str, listener: Listener, *, readonly: bool = True) -> Session:
@@ -127,15 +151,21 @@ class FileNode:
 
     So a session, all commands and all formats work on a file as they do on a cluster. Requests and responses are those
     of dqlite's protocol; no socket is involved, and `address` is only a name. All sessions share the `connection` to
-    `file`. It ignores the `unknown` objects, whose definitions it cannot read.
+    `file`, which messages call by its `name`. It ignores the `unknown` objects, whose definitions it cannot read.
     """
 
     def __init__(
-        self, connection: sqlite3.Connection, address: str, file: BinaryIO, unknown: Sequence[SchemaObject] = ()
+        self,
+        connection: sqlite3.Connection,
+        address: str,
+        file: BinaryIO,
+        name: str,
+        unknown: Sequence[SchemaObject] = (),
     ) -> None:
         self.connection = connection
         self.address = address
         self.file = file
+        self.name = name
         self.unknown = unknown
         self._first_counter = self._counter()
         self._responses: dict[type, messages.Response] = {
@@ -146,15 +176,32 @@ class FileNode:
         }
         connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
-    def check(self, name: str, progress: ReportProgress) -> soundness.Verdict:
+    def check(self, name: str, progress: ReportProgress, *, is_quick: bool = False) -> soundness.Verdict:
         """Let SQLite check the database. Raises as `soundness.check` does."""
         if self.unknown:  # the check must meet these definitions itself, or it takes their pages for lost
             self.connection.execute("PRAGMA writable_schema=RESET")
         try:
-            return soundness.check(self.connection, name, progress)
+            return soundness.check(self.connection, name, progress, is_quick=is_quick)
         finally:
             # The check has set its own.
             self.connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
+
+    def damage_caveats(self) -> list[str]:
+        """A caveat if the database is damaged, unless it is so large that the check would delay a command.
+
+        A query notices only some damage. For example, it takes a zeroed sector in a page for rows of NULLs.
+        """
+        if os.fstat(self.file.fileno()).st_size <= _MAX_CHECKED_BYTES:
+            with suppress(MachineError):
+                if self.check(self.name, ignore, is_quick=True).flaws:
+                    return [f"rows may be missing or wrong, because {self.name} is damaged"]
+        return []
+
+    def why_unknown(self) -> str:
+        """Say that the `unknown` objects were skipped, and whether damage is the cause."""
+        if soundness.knows_all_syntax(written_by(os.pread(self.file.fileno(), HEADER_SIZE, 0))):
+            return f"{cannot_read(self.unknown)}, so {self.name} is probably damaged"
+        return cannot_read(self.unknown)
 
     def has_changed(self) -> bool:
         """Whether something was committed to the file since it was opened."""
@@ -186,7 +233,10 @@ class FileNode:
         except RemoteProtocolError as error:
             yield messages.encode(messages.Failure(_DQLITE_PARSE, error.message))
         except sqlite3.Error as error:
-            yield messages.encode(_failure(error))
+            yield messages.encode(_failure(error, self.name))
+        except UnicodeError:  # Python cannot pass such SQL to SQLite, or such a name of a column back
+            reason = f"a name in {self.name} is damaged, or the SQL is not UTF-8"
+            yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))
 
     def _query(self, sql: str, params: Sequence[Value]) -> Iterator[bytes]:
         cursor = self.connection.execute(sql, params)
@@ -195,15 +245,22 @@ class FileNode:
             return
         names = [column[0] for column in cursor.description]
         head = len(names).to_bytes(8, "little") + b"".join(map(_encode_text, names))
-        rows = cursor.fetchmany(_FIRST_RESPONSE_ROWS)
-        while True:
-            # Read ahead, because the end of each response says whether another one follows.
-            more = cursor.fetchmany(_ROWS_PER_RESPONSE)
-            end_marker = PART if more else DONE
-            yield encode_frame(messages.Rows.type, 0, head + b"".join(map(_encode_row, rows)) + end_marker)
-            if not more:
-                return
-            rows = more
+        rows: list[Sequence[Value]] = []  # those that are read and not sent; `extend` keeps them if it fails
+        try:
+            rows.extend(islice(cursor, _FIRST_RESPONSE_ROWS))
+            while True:
+                # Read ahead, because the end of each response says whether another one follows.
+                count = len(rows)
+                rows.extend(islice(cursor, _ROWS_PER_RESPONSE))
+                if len(rows) == count:
+                    break
+                yield _encode_rows(head, rows[:count], PART)
+                del rows[:count]
+        except sqlite3.Error as error:
+            if rows and soundness.is_damage(error):
+                yield _encode_rows(head, rows, PART)
+            raise
+        yield _encode_rows(head, rows, DONE)
 
     def _dump(self, name: str) -> Iterator[bytes]:
         """Yield the response to a request for a dump: the whole file, and an empty WAL."""
@@ -285,6 +342,10 @@ _ENCODERS: dict[int, Callable[[Any], bytes]] = {
 }
 
 
+def _encode_rows(head: bytes, rows: Sequence[Sequence[Value]], end_marker: bytes) -> bytes:
+    return encode_frame(messages.Rows.type, 0, head + b"".join(map(_encode_row, rows)) + end_marker)
+
+
 def _encode_row(row: Sequence[Value]) -> bytes:
     """Encode a row as wire/rows.py reads it."""
     types = [_CODES[type(value)] for value in row]
@@ -302,10 +363,15 @@ def _is_interrupted() -> bool:
     return False
 
 
-def _failure(error: sqlite3.Error) -> messages.Failure:
-    """Return the failure with which a node would answer this error."""
+def _failure(error: sqlite3.Error, name: str) -> messages.Failure:
+    """Return the failure for an error in the database `name`.
+
+    It never has a code after which a session gives up its connection, and says that another attempt is safe.
+    """
     raise_if_interrupted()  # if it was an interrupt
+    if soundness.is_damage(error):
+        return messages.Failure(CORRUPT_VTAB, f"{name} is damaged: {error}")
     code = getattr(error, "sqlite_errorcode", 0)  # since Python 3.11
-    if not code:
+    if not code or failure_class(code, str(error), "query") is ServerFailed:
         code = _SQLITE_CONSTRAINT if isinstance(error, sqlite3.IntegrityError) else _SQLITE_ERROR
     return messages.Failure(code, str(error))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ..backups.unfinished import is_marker, staged_among
 from ..driver import Session
 from ..driver.sessions.exactly_once.token import TABLE
-from ..errors import InterfaceError, ProgrammingError
+from ..errors import Error, InterfaceError, ProgrammingError
 from ..output.console import Console, safe
 from ..render.literals import Insert
 from ..render.renderer import Write
@@ -23,8 +23,10 @@ from ..sqltext.quoting import quoted, text_literal
 from ..sqltext.schema import SchemaReader
 from ..sqltext.subquery import Subquery
 from ..sqltext.tokens import has_open_comment
+from ..wording import plural
 from .consistent_read import Reader, read_consistently
 from .nul_texts import WholeTexts
+from .salvage import is_damage, readable_parts
 
 
 class _Rows(NamedTuple):
@@ -38,6 +40,8 @@ class _Rows(NamedTuple):
 
 _Part = str | _Rows  # a text to write as it is, or rows to read
 
+_COMMIT = "COMMIT;\n"
+
 # SQLite's own tables cannot be created. These statements make them ready for their rows.
 _RESTORED_INTERNALS = {
     "sqlite_sequence": "DELETE FROM sqlite_sequence;\n",
@@ -48,7 +52,8 @@ _RESTORED_INTERNALS = {
 class SqlDump:
     """One run of `.dump`.
 
-    After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake.
+    After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake. A damaged
+    table is such a failure, but its readable rows and all other tables are written first.
     """
 
     def __init__(
@@ -64,6 +69,8 @@ class SqlDump:
         self._writable_schema = False
         self._planned: list[_Part] = []
         self._markers: list[str] = []  # of the restores whose tables are left out
+        self._damage: Error | None = None
+        self._saved: dict[str, int] = {}  # how many rows of each damaged table were written
 
     def run(self) -> None:
         """Write the dump. Raises Error."""
@@ -71,6 +78,7 @@ class SqlDump:
         self._check()
         try:
             read_consistently(self._session, self._console, self._plan, self._write_all, self._write)
+            self._report_damage()
         except BaseException:
             if not self._data_only:
                 self._write("ROLLBACK; -- the dump is incomplete\n")
@@ -88,10 +96,35 @@ class SqlDump:
 
     def _write_all(self, reader: Reader, write: Write) -> None:
         for part in self._planned:
-            if isinstance(part, str):
+            if not isinstance(part, str):
+                for whole in self._queries(reader, part):
+                    self._write_rows(part, whole, write)
+            elif part != _COMMIT or not self._damage:
                 write(part)
-            else:
-                self._write_rows(part, WholeTexts(reader, part.sql, ["_"] * len(part.columns)), write)
+
+    def _queries(self, reader: Reader, rows: _Rows) -> list[WholeTexts]:
+        """The query for the rows of a table. If that is damaged, those for the rows that can be read."""
+        names = ["_"] * len(rows.columns)
+        try:
+            return [WholeTexts(reader, rows.sql, names)]  # this reads all rows
+        except Error as error:
+            table = self._schema.table(rows.table) if is_damage(error) else None
+            if table is None:
+                raise
+            self._damage = error
+        parts = readable_parts(reader, table, Subquery(rows.sql, len(names)))
+        self._saved[rows.table] = sum(parts.values())
+        return [WholeTexts(reader, sql, names) for sql in parts]
+
+    def _report_damage(self) -> None:
+        """Raise Error if a table was damaged."""
+        if self._damage is None:
+            return
+        saved = [f"{count:,} {plural(count, 'row')} of the table {name!r}" for name, count in self._saved.items()]
+        advice = f"The dump has the {' and the '.join(saved)} that could be read, and all other tables."
+        if not self._data_only:
+            advice += " To load it, change the ROLLBACK in its last line to COMMIT."
+        raise Error(self._damage.reason, advice=advice)
 
     def _check(self) -> None:
         """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
@@ -131,7 +164,7 @@ class SqlDump:
         if self._writable_schema:
             yield "PRAGMA writable_schema=OFF;\n"
         if not self._data_only:
-            yield "COMMIT;\n"
+            yield _COMMIT
 
     def _table(self, name: str, sql: str) -> Iterator[_Part]:
         is_internal = name.startswith("sqlite_")
@@ -161,6 +194,9 @@ class SqlDump:
 
     def _rows(self, name: str) -> _Rows:
         columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
+        if not columns:
+            advice = "To dump other tables, name them after .dump."
+            raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
         # Every page repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]
         rowid = ""

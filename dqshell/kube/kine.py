@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from ..driver import Session, Value
 from ..driver.routing.database_names import which_databases
-from ..errors import ProgrammingError
+from ..errors import Error, ProgrammingError
 from ..system.interrupts import raise_if_interrupted
 from .values import MAX_VALUE_BYTES
 
@@ -88,6 +88,7 @@ class Kine:
     def __init__(self, session: Session, shown: str = "") -> None:
         """Check that the table exists. `shown` is how messages name the database, if it is not the cluster's."""
         self.session = session
+        self._shown = shown or f"the database {session.database!r}"
         if has_kine(session):
             return
         if shown:
@@ -101,6 +102,11 @@ class Kine:
     def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
         raise_if_interrupted()
         return self.session.run(sql, params).fetchall()
+
+    def _check_order(self, has_advanced: bool) -> None:
+        """End a loop of queries that would be endless. SQLite trusts the order of its rows, and does not check it."""
+        if not has_advanced:
+            raise Error(f"{self._shown} is damaged: the rows of the table kine are out of order")
 
     def revision(self) -> int:
         """The highest id."""
@@ -124,6 +130,7 @@ class Kine:
             among = f"FROM kine WHERE name {comparison} ? AND name < ?"
             beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", after, end)
             edge = beyond[0][0] if beyond else end
+            self._check_order(not beyond or edge > after or comparison == ">=")
             yield from map(
                 NewestRow._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
             )
@@ -149,6 +156,7 @@ class Kine:
                 size += part.bytes
             if not beyond:
                 return newest and newest._replace(rows=rows, bytes=size)
+            self._check_order(least < below)
             below = least
 
     def latest(self, name: str) -> Row | None:
@@ -197,6 +205,7 @@ class Kine:
         order = _sql_order(backwards)
         sql = f"SELECT id, name, {_SIZES} FROM kine WHERE id > ? AND id < ? ORDER BY id {order} LIMIT ?"
         while page := self.query(sql, low, high, count):
+            self._check_order(low < page[-1][0] < high)
             yield from [(id, name, size) for id, name, size in page]
             if backwards:
                 high = page[-1][0]
@@ -211,6 +220,7 @@ class Kine:
         order = _sql_order(backwards)
         sql = f"SELECT id, {_SIZES} FROM kine WHERE name = ? AND id > ? AND id < ? ORDER BY id {order} LIMIT ?"
         while page := self.query(sql, name, low, high, count):
+            self._check_order(low < page[-1][0] < high)
             yield from self.rows((id, size) for id, size in page)
             if backwards:
                 high = page[-1][0]

@@ -9,9 +9,10 @@ from dataclasses import dataclass, field
 from time import time
 from typing import NamedTuple
 
-from ..backups.compressed import is_sqlite_file
+from ..backups.compressed import checked_head
+from ..data_directory.header import MAGIC
 from ..driver import Listener
-from ..errors import ConfigurationError, InterfaceError
+from ..errors import ConfigurationError, Error, InterfaceError
 from ..history.changes import INSERT, Change
 from ..history.history import history
 from ..history.log import Log, open_newest
@@ -80,7 +81,7 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
     With `past`, the rows that compaction has removed are added, as far as a raft log has them.
     """
     with ExitStack() as stack:
-        is_file = is_sqlite_file(path)
+        is_file = checked_head(path, path) == MAGIC
         if not (is_file or dbctl.is_dbctl_backup(path)):
             yield _from_log(stack, path, database, at, past)
             return
@@ -90,10 +91,12 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
             node = stack.enter_context(open_file(path, "file"))
         else:
             node = _from_dbctl(stack, path)
-        yield Source(_table(stack, node, database, path), node, has_revisions=is_file)
+        yield Source(_table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats())
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
+    if any(item.name == "kine" for item in node.unknown):
+        raise Error(node.why_unknown())
     return Kine(stack.enter_context(session_on(node, database, Listener())), path)
 
 
@@ -110,7 +113,7 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
         file, connection = scratch_database("mode=rw")
         stack.enter_context(file)
         dbctl.load(path, stack.enter_context(closing(connection)))
-    return FileNode(connection, "file", file)
+    return FileNode(connection, "file", file, path)
 
 
 def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
@@ -123,7 +126,8 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
         index, remark, warning = _entry_at(log, database, at)
         notices.append(f"{database} as it was after entry {index}{remark}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=log.left_out(), warning=warning)
+    caveats = log.left_out() + node.damage_caveats()
+    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")

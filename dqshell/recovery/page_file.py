@@ -8,12 +8,11 @@ from tempfile import mkstemp
 from typing import BinaryIO
 from urllib.parse import quote
 
-from ..data_directory.header import JOURNAL_MODE_OFFSET, database_size
+from ..data_directory.header import JOURNAL_MODE_OFFSET, database_size, written_by
 from ..errors import reason_of
 from ..system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
 
 _SQLITE_MAX_PAGES = 0xFFFFFFFE
-_SQLITE_VERSION = slice(96, 100)  # in the first page
 _PAGES_PER_WRITE = 64
 # Python tells the codes of errors only from 3.11 on.
 _MACHINE_FAILURES = (
@@ -54,7 +53,7 @@ class PageFile:
             self.flush()
         if number == 1:
             self.size = database_size(page)
-            self.written_by = int.from_bytes(page[_SQLITE_VERSION], "big")
+            self.written_by = written_by(page)
         self.waiting.append(page)
         self.next = number + 1
 

@@ -77,7 +77,19 @@ class Verdict:
     def refuse_damage(self, path: str) -> None:
         """Raise Error if the file is damaged."""
         if self.flaws:
-            raise Error(f"{path} fails SQLite's integrity check: {'; '.join(self.flaws)}")
+            raise Error(f"{path} is damaged, and fails SQLite's integrity check: {'; '.join(self.flaws)}")
+
+
+def is_damage(error: sqlite3.Error) -> bool:
+    """Whether a statement has failed because the database is damaged."""
+    # Python has a subclass for each other code. It tells the codes themselves only from 3.11 on.
+    return type(error) is sqlite3.DatabaseError or str(error) == "unsupported file format"
+
+
+def knows_all_syntax(written_by: int) -> bool:
+    """Whether this SQLite is at least as new as the one with this version, such as 3040001; 0 is an unknown one."""
+    major, minor, patch = sqlite3.sqlite_version_info
+    return 0 < written_by <= major * 1_000_000 + minor * 1000 + patch
 
 
 def check_file(
@@ -101,9 +113,8 @@ def check(
     3040001, if it is known. Raises MachineError, Interrupted.
     """
     checker = _Checker("quick_check" if is_quick else "integrity_check", progress)
-    major, minor, patch = sqlite3.sqlite_version_info
     try:
-        if 0 < written_by <= major * 1_000_000 + minor * 1000 + patch:  # then no syntax is too new
+        if knows_all_syntax(written_by):
             load_schema(connection)
         checker.check(connection)
     except sqlite3.Error as error:

@@ -71,7 +71,7 @@ def make_directories(top: Path, launcher: Sequence[str], port: int, seed: int, s
 
         def copy(home: str, into: list[Path]) -> None:
             into.append(top / f"{len(os.listdir(top))}")
-            _copy_without_zeros(Path(home), into[-1])
+            copy_without_zeros(Path(home), into[-1])
 
         with Connection.connect(voter.address, LIMIT) as connection:
             connection.assign(standby.id, VOTER, LIMIT)
@@ -118,7 +118,7 @@ def _hand_over(leader: str, id: int, address: str) -> None:
     raise TimeoutError(f"{address} does not lead")
 
 
-def _copy_without_zeros(home: Path, copy: Path) -> None:
+def copy_without_zeros(home: Path, copy: Path) -> None:
     """Copy a directory. Its open segments keep a few of their 8 MB of zeros, which only take time."""
     shutil.copytree(home, copy, ignore=shutil.ignore_patterns("open-*", "tmp-*", ".probe", "node.log"))
     for path in home.glob("open-*"):

@@ -139,7 +139,7 @@ def restore(call: Call, file: str, *, namespace: str | None) -> Result:
     console = call.console
     with options.cluster_table(call) as kine, options.file_source(call, file) as source:
         if os.path.isfile(file) and backup.has_manifest(file):
-            backup.verify(file, console.progress)
+            backup.compare_with_manifest(file, console.progress)
         console.progress(f"checking {file}")
         # Damage may hide keys of the backup, and then their objects would be deleted from the cluster.
         assert source.node is not None

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from functools import partial
 from time import localtime, strftime
 
-from ...backups.compressed import is_sqlite_file
+from ...backups.compressed import checked_head
+from ...data_directory.header import MAGIC
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...history.lines import lines_of
 from ...history.log import Log, open_newest
@@ -67,11 +68,11 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
 
     With `at`, which is an entry of the log or a time, the database is opened as it was then.
     """
-    if is_sqlite_file(path):
+    if checked_head(path, path) == MAGIC:
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
         with open_file(path, "file") as node:
-            _report_unknown(console, node)
+            _report_flaws(console, node)
             yield Offline(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
         return
     with ExitStack() as stack:
@@ -94,7 +95,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         node = stack.enter_context(open_moment(log, database, index, address))
         console.progress("")
         _report_gaps(console, log, database)
-        _report_unknown(console, node)
+        _report_flaws(console, node)
         if at is None:
             readonly = _why_unchangeable(log, node)
         else:
@@ -115,9 +116,11 @@ def _report_gaps(console: Console, log: Log, database: str) -> None:
         console.caveat(f"lost because of damage: {log.loss.described(database)}")
 
 
-def _report_unknown(console: Console, node: FileNode) -> None:
+def _report_flaws(console: Console, node: FileNode) -> None:
+    for caveat in node.damage_caveats():
+        console.caveat(caveat)
     if node.unknown:
-        console.caveat(f"left out: {cannot_read(node.unknown)}")
+        console.caveat(f"left out: {node.why_unknown()}")
 
 
 def _report_moment(console: Console, log: Log, database: str, index: int) -> None:

@@ -1,0 +1,61 @@
+"""Find the rows of a damaged table that can still be read.
+
+A query fails as a whole at the first damaged page. The rows before that page can be read with a LIMIT, and those after
+the last damaged page in reverse order. If the page with the rows 300 to 399 of 1,000 is damaged, the queries are:
+
+    SELECT ... FROM t ORDER BY rowid LIMIT 299
+    SELECT ... FROM t ORDER BY rowid DESC LIMIT 601
+"""
+
+from __future__ import annotations
+
+from ..errors import Error
+from ..errors.server_codes import CORRUPT_VTAB
+from ..sqltext.chains import joined
+from ..sqltext.quoting import quoted
+from ..sqltext.schema import Table
+from ..sqltext.subquery import Subquery
+from .consistent_read import Reader
+
+
+def is_damage(error: Error) -> bool:
+    """Whether a query has met damage, and other queries may still succeed."""
+    return error.code == CORRUPT_VTAB
+
+
+def readable_parts(reader: Reader, table: Table, query: Subquery) -> dict[str, int]:
+    """Queries for those rows of `query` that can be read, with the number of rows of each. Raises Error.
+
+    `query` is a plain SELECT on the table.
+    """
+    key = table.rowid_names[:1] or list(map(quoted, table.primary_key))
+    parts = {}
+    for direction in ("ASC", "DESC"):
+        sql = f"{query.sql} ORDER BY {', '.join(f'{name} {direction}' for name in key)}"
+        count, is_all = _count_readable(reader, sql, query.width)
+        if is_all:  # only an index is damaged
+            return {sql: count}
+        parts[f"{sql} LIMIT {count}"] = count
+    return parts
+
+
+def _count_readable(reader: Reader, sql: str, width: int) -> tuple[int, bool]:
+    """How many rows a query returns before it meets damage, and whether these are all."""
+    readable, unreadable = 0, 0  # limits that were tried; no limit is known to fail while the latter is 0
+    while unreadable != readable + 1:
+        limit = (readable + unreadable) // 2 if unreadable else 2 * readable + 1
+        first = Subquery(f"{sql} LIMIT {limit}", width)
+        # SQLite reads only the values that a query needs.
+        length = joined(" + ", [f"ifnull(length(CAST({name} AS BLOB)), 0)" for name in first.columns])
+        try:
+            [(count, _)] = reader.run(first.select(f"count(*), total({length})")).fetchall()
+        except Error as error:
+            if not is_damage(error):
+                raise
+            unreadable = limit
+            continue
+        assert isinstance(count, int)
+        if count < limit:
+            return count, True
+        readable = limit
+    return readable, False
