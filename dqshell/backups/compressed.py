@@ -52,7 +52,7 @@ def why_not_sqlite_file(path: str) -> str:
         with explained("read", path):
             if not stat.S_ISREG(os.stat(path).st_mode):
                 return f"{path} is not a file"
-        head = checked_head(path, path)
+        head = check_head(path, path)
     except Error as error:
         return error.message
     if not head:
@@ -60,8 +60,8 @@ def why_not_sqlite_file(path: str) -> str:
     return "" if head == MAGIC else f"{path} is not an SQLite database"
 
 
-def checked_head(path: str, name: str) -> bytes:
-    """The first bytes of what a file contains, which tell its kind. `name`: what messages call it. Raises Error.
+def check_head(path: str, name: str) -> bytes:
+    """Return the first bytes of what a file contains. `name`: what messages call it. Raises Error.
 
     If they are damaged, it would be taken for another kind of file. So that raises Error, too.
     """
@@ -85,7 +85,7 @@ def unpacked(path: str, progress: ReportProgress, name: str = "") -> Iterator[st
     `name`: what messages call it, if not by its path. Raises Error.
     """
     name = name or path
-    checked_head(path, name)
+    check_head(path, name)
     if not compression.is_compressed(_head_of(path)):
         yield path
         return

@@ -9,8 +9,7 @@ from dataclasses import dataclass, field
 from time import time
 from typing import NamedTuple
 
-from ..backups.compressed import checked_head
-from ..data_directory.header import MAGIC
+from ..backups.compressed import check_head, is_sqlite_file
 from ..driver import Listener
 from ..errors import ConfigurationError, Error, InterfaceError
 from ..history.changes import INSERT, Change
@@ -81,7 +80,8 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
     With `past`, the rows that compaction has removed are added, as far as a raft log has them.
     """
     with ExitStack() as stack:
-        is_file = checked_head(path, path) == MAGIC
+        check_head(path, path)
+        is_file = is_sqlite_file(path)
         if not (is_file or dbctl.is_dbctl_backup(path)):
             yield _from_log(stack, path, database, at, past)
             return

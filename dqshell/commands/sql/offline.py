@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from time import localtime, strftime
 
-from ...backups.compressed import checked_head
-from ...data_directory.header import MAGIC
+from ...backups.compressed import check_head, is_sqlite_file
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...history.lines import lines_of
 from ...history.log import Log, open_newest
@@ -68,7 +67,8 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
 
     With `at`, which is an entry of the log or a time, the database is opened as it was then.
     """
-    if checked_head(path, path) == MAGIC:
+    check_head(path, path)
+    if is_sqlite_file(path):
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
         with open_file(path, "file") as node:
