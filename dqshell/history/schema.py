@@ -17,6 +17,7 @@ from ..data_directory.header import CHANGE_COUNTER_OFFSET, SCHEMA_VERSION_OFFSET
 from ..driver import Value
 from ..errors import Error
 from ..recovery.page_file import PageFile, is_machine_failure, scratch_database
+from ..recovery.soundness import is_damaged_page
 from ..recovery.unknown_schema import missing_function
 from ..sqltext.definition import without_digit_separators
 from ..sqltext.quoting import quoted
@@ -106,6 +107,8 @@ class TableDecoder:
     def _unreadable(self, error: sqlite3.Error) -> Error:
         if is_machine_failure(error):
             return scratch_error(error)
+        if is_damaged_page(error):
+            return Unreadable(f"the table {self.name!r} is damaged: {error}")
         needed = ", ".join(self._missing_functions)
         why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
         advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."

@@ -121,7 +121,7 @@ class SqlDump:
         if self._damage is None:
             return
         saved = [f"{count:,} {plural(count, 'row')} of the table {name!r}" for name, count in self._saved.items()]
-        advice = f"The dump has the {' and the '.join(saved)} that could be read, and all other tables."
+        advice = f"The dump went on after the damage. It has the {' and the '.join(saved)} that could be read."
         if not self._data_only:
             advice += " To load it, change the ROLLBACK in its last line to COMMIT."
         raise Error(self._damage.reason, advice=advice)

@@ -20,7 +20,7 @@ from ..history.reach import shown_time
 from ..history.selection import during, entry_of, estimate_notice, time_span, warning_if_later
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
-from ..recovery.page_file import scratch_database
+from ..recovery.page_file import is_machine_failure, scratch_database
 from ..system.atomic_file import scratch_error
 from . import dbctl
 from .clock import MAX_RENEWAL_GAP_SECONDS, renewal
@@ -100,19 +100,13 @@ def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
     return Kine(stack.enter_context(session_on(node, database, Listener())), path)
 
 
-@contextmanager
-def _temporary_space() -> Iterator[None]:
-    try:
-        yield
-    except (OSError, sqlite3.Error) as error:
-        raise scratch_error(error) from None
-
-
 def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
-    with _temporary_space():
+    try:
         file, connection = scratch_database("mode=rw")
         stack.enter_context(file)
         dbctl.load(path, stack.enter_context(closing(connection)))
+    except (OSError, sqlite3.Error) as error:
+        raise scratch_error(error) from None
     return FileNode(connection, "file", file, path)
 
 
@@ -133,8 +127,12 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
     if past:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
-        with _temporary_space():
+        try:
             _add_compacted(source, node.connection, log, database, index)
+        except sqlite3.Error as error:
+            if is_machine_failure(error):
+                raise scratch_error(error) from None
+            raise Error(f"{node.name} is damaged, or is not as Kubernetes makes it: {error}") from None
     return source
 
 

@@ -80,8 +80,13 @@ class Verdict:
             raise Error(f"{path} is damaged, and fails SQLite's integrity check: {'; '.join(self.flaws)}")
 
 
+def is_damaged_page(error: sqlite3.Error) -> bool:
+    """Whether a statement has met a damaged page. A malformed schema may also come from a newer SQLite."""
+    return str(error) == "database disk image is malformed"
+
+
 def is_damage(error: sqlite3.Error) -> bool:
-    """Whether a statement has failed because the database is damaged."""
+    """Whether a database is damaged, if `skip_unknown` or a statement after it has failed with this error."""
     # Python has a subclass for each other code. It tells the codes themselves only from 3.11 on.
     return type(error) is sqlite3.DatabaseError or str(error) == "unsupported file format"
 

@@ -19,6 +19,9 @@ THIS_SQLITE = f"SQLite {sqlite3.sqlite_version} on this machine"
 
 _MAX_NAMED_OBJECTS = 5
 _MAX_FUNCTION_ARGUMENTS = 20
+# One flipped bit turns a text into a blob. SQLite does not mind, but no code that reads the schema expects it.
+_BLOBS_IN_SCHEMA = """SELECT 1 FROM sqlite_master
+    WHERE 'blob' IN (typeof(type), typeof(name), typeof(tbl_name), typeof(rootpage), typeof(sql))"""
 
 
 def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
@@ -28,6 +31,8 @@ def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
     for a definition that no version of SQLite has written.
     """
     if _can_load(connection):
+        if connection.execute(_BLOBS_IN_SCHEMA).fetchall():
+            raise sqlite3.DatabaseError("malformed database schema")
         return []
     _accept_other_arguments(connection)
     try:

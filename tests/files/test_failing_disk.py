@@ -228,7 +228,7 @@ def test_each_command_works_or_calls_the_file_damaged(
     print(damage(chance.choice(files), chance))
     has_checksums = pattern != "k8s.db" and not copy.startswith("uncompressed")
     for line, done in run_all(originals, copy, path, tmp_path):
-        assert done.code in (0, 1, 2, 7), (line, done)
+        assert done.code in (0, 1, 2, 6, 7), (line, done)
         assert not re.search("safe to run|out of memory|cannot write", done.stderr), (line, done)
         # Without checksums, a changed name or key looks like one that was never there.
         if done.code and (has_checksums or re.search("malformed|not a database|not a tar", done.stderr)):
@@ -250,6 +250,23 @@ def test_the_log_replaces_a_snapshot_whose_wal_has_an_impossible_page(
         assert within("--directory", str(path), "k8s", "SELECT count(*) FROM books").stdout == f"{BOOKS}\n"
     assert (tmp_path / "saved.db").read_bytes()[HEADER_SIZE:] == main[HEADER_SIZE:]
     assert within("inspect", str(path)).stdout == Facts("DAMAGE", str(number))
+
+
+@pytest.mark.parametrize("table", ["kine", "books"])
+def test_a_damaged_page_in_a_snapshot_without_a_checksum_is_named(
+    originals: Originals, table: str, tmp_path: Path
+) -> None:
+    path = copy_of(originals, "short-log", "", tmp_path / "copy")
+    [*_, snapshot] = sorted(path.glob("snapshot-*[0-9]"))
+    older = tmp_path / "older.db"
+    assert within("backup", "k8s", str(older), "--directory", str(path), "--at", snapshot.name.split("-")[2]).code == 0
+    main = bytearray(older.read_bytes())
+    at = main.index({"kine": b"/registry/health", "books": b"title 50"}[table]) // 4096 * 4096
+    main[at : at + SECTOR_BYTES] = bytes(SECTOR_BYTES)
+    snapshot.write_bytes(snapshot_data(k8s=(bytes(main), b"")))
+    for line, done in run_all(originals, "short-log", path, tmp_path):
+        assert not done.code or "damage" in (done.stdout + done.stderr).lower() or done.code == 6, (line, done)
+        assert not re.search("TMPDIR|may be newer", done.stderr), (line, done)
 
 
 def table_file(path: Path, definition: str, count: int) -> bytes:
@@ -287,14 +304,21 @@ def test_a_dump_has_the_rows_around_a_damaged_page(definition: str, count: int, 
     assert len(selected.stdout.split()) > count // 2 - 100
 
 
+def name_as_blob(data: bytes) -> bytes:
+    """In the schema, the types of a row's values come before them: name, table, root page, and SQL (two bytes)."""
+    at = data.index(b"tablekinekine") - 5
+    return data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :]
+
+
 @pytest.mark.parametrize(
     "spoil",
     [
         lambda data: bytes(SECTOR_BYTES) + data[SECTOR_BYTES:],
         lambda data: b"R" + data[1:],
         lambda data: data.replace(b"CREATE TABLE kine(id ", b"CREATE TABLE kine(id("),
+        name_as_blob,
     ],
-    ids=["zeros", "signature", "definition"],
+    ids=["zeros", "signature", "definition", "type"],
 )
 def test_damage_to_the_first_page_is_named(
     originals: Originals, spoil: Callable[[bytes], bytes], tmp_path: Path

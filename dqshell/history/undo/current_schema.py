@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from ...driver import Value
 from ...errors import Error
+from ...recovery.soundness import is_damaged_page
 from ...render.literals import expression
 from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, quoted
@@ -92,6 +93,8 @@ def open_copy(log: Log, database: str, entry: int) -> Iterator[FileNode]:
         try:
             yield node
         except sqlite3.Error as error:
+            if is_damaged_page(error):
+                raise Error(f"{node.name} is damaged: {error}") from None
             advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
             raise Error(f"cannot read the tables of {database}: {error}", advice=advice) from None
 
