@@ -234,7 +234,7 @@ class FileNode:
             yield messages.encode(messages.Failure(_DQLITE_PARSE, error.message))
         except sqlite3.Error as error:
             yield messages.encode(_failure(error, self.name))
-        except UnicodeError:  # Python cannot pass such SQL to SQLite, or such a name of a column back
+        except (UnicodeError, sqlite3.Warning):  # the latter is what Python 3.10 raises for such SQL
             reason = f"a name in {self.name} is damaged, or the SQL is not UTF-8"
             yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))
 
