@@ -286,7 +286,7 @@ def test_a_dump_has_the_rows_around_a_damaged_page(definition: str, count: int, 
     data = table_file(path, definition, count)
     leaves = [at for at in range(4096, len(data), 4096) if data[at] in (10, 13)]
     at = leaves[len(leaves) // 2]
-    lost = data[at : at + 4096].count(b"row ")
+    lost = int.from_bytes(data[at + 3 : at + 5], "big")  # the number of its rows
     path.write_bytes(data[:at] + bytes(4096) + data[at + 4096 :])
 
     done = within("--directory", str(path), "-e", ".dump")
