@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from time import time
 from typing import NamedTuple
 
-from ..backups.compressed import is_sqlite_file
+from ..backups.compressed import check_head, is_sqlite_file
 from ..driver import Listener
-from ..errors import ConfigurationError, InterfaceError
+from ..errors import ConfigurationError, Error, InterfaceError
 from ..history.changes import INSERT, Change
 from ..history.history import history
 from ..history.log import Log, open_newest
@@ -20,7 +20,7 @@ from ..history.reach import shown_time
 from ..history.selection import during, entry_of, estimate_notice, time_span, warning_if_later
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
-from ..recovery.page_file import scratch_database
+from ..recovery.page_file import is_machine_failure, scratch_database
 from ..system.atomic_file import scratch_error
 from . import dbctl
 from .clock import MAX_RENEWAL_GAP_SECONDS, renewal
@@ -80,6 +80,7 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
     With `past`, the rows that compaction has removed are added, as far as a raft log has them.
     """
     with ExitStack() as stack:
+        check_head(path, path)
         is_file = is_sqlite_file(path)
         if not (is_file or dbctl.is_dbctl_backup(path)):
             yield _from_log(stack, path, database, at, past)
@@ -90,27 +91,23 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
             node = stack.enter_context(open_file(path, "file"))
         else:
             node = _from_dbctl(stack, path)
-        yield Source(_table(stack, node, database, path), node, has_revisions=is_file)
+        yield Source(_table(stack, node, database, path), node, has_revisions=is_file, caveats=node.damage_caveats())
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
+    if any(item.name == "kine" for item in node.unknown):
+        raise Error(node.why_unknown())
     return Kine(stack.enter_context(session_on(node, database, Listener())), path)
 
 
-@contextmanager
-def _temporary_space() -> Iterator[None]:
-    try:
-        yield
-    except (OSError, sqlite3.Error) as error:
-        raise scratch_error(error) from None
-
-
 def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
-    with _temporary_space():
+    try:
         file, connection = scratch_database("mode=rw")
         stack.enter_context(file)
         dbctl.load(path, stack.enter_context(closing(connection)))
-    return FileNode(connection, "file", file)
+    except (OSError, sqlite3.Error) as error:
+        raise scratch_error(error) from None
+    return FileNode(connection, "file", file, path)
 
 
 def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
@@ -123,14 +120,19 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
         index, remark, warning = _entry_at(log, database, at)
         notices.append(f"{database} as it was after entry {index}{remark}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=log.left_out(), warning=warning)
+    caveats = log.left_out() + node.damage_caveats()
+    source = Source(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
     if past:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
-        with _temporary_space():
+        try:
             _add_compacted(source, node.connection, log, database, index)
+        except sqlite3.Error as error:
+            if is_machine_failure(error):
+                raise scratch_error(error) from None
+            raise Error(f"{node.name} is damaged, or is not as Kubernetes makes it: {error}") from None
     return source
 
 
