@@ -255,13 +255,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     if operator.dry_run:
         steps = [*back.plan.steps, *unmarking]
         return operator.result(steps=steps, before=members, after=back.plan.after, node=node.address, caught_up=None)
-    if back.plan.steps or (check is not None and check.is_required):  # a script needs no --yes for a mere warning
-        summary = operator.summary(back.plan)
-        if check is not None:
-            summary.append(f"A test write in {database!r} checks that {node.address} has caught up. It changes no row.")
-        operator.approve(back.while_marked, f"Undrain {node.address}", summary, Scope(needed=[node.address]))
-    elif check is not None:
-        operator.tell(f"a test write in {database!r} checks that {node.address} has caught up; it changes no row")
+    _approve_undrain(operator, back, check)
     back.carry_out(operator, check, awaits_application=not back.is_early and not operator.force)
     if stopped is not None:
         give_up(stopped, back.is_early)
@@ -272,6 +266,20 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> Result:
     if was_drained and caught_up is not False and operator.console.on_terminal:
         text += ", so it is back in service"
     return operator.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
+
+
+def _approve_undrain(operator: Operator, back: Undrain, check: CatchUpCheck | None) -> None:
+    """Ask before the changes. A check that can only warn is just announced, so a script needs no --yes for it."""
+    address = back.node.address
+    if back.plan.steps or (check is not None and check.is_required):
+        summary = operator.summary(back.plan)
+        if check is not None:
+            summary.append(
+                f"A test write in {check.database!r} checks that {address} has caught up. It changes no row."
+            )
+        operator.approve(back.while_marked, f"Undrain {address}", summary, Scope(needed=[address]))
+    elif check is not None:
+        operator.tell(f"a test write in {check.database!r} checks that {address} has caught up; it changes no row")
 
 
 def _result_of(operator: Operator, back: Undrain) -> tuple[str, bool | None]:
