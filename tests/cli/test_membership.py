@@ -19,7 +19,7 @@ from dqshell.cluster.status.target import Target
 from dqshell.commands.cluster.membership import identity
 from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.driver.quirks.write_lock import take_write_lock
-from dqshell.errors import MAY_STILL_ARRIVE, InterfaceError, NoAnswer
+from dqshell.errors import MAY_STILL_ARRIVE, Abandoned, InterfaceError, NoAnswer
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS, server_version
@@ -336,11 +336,35 @@ def test_the_hanging_test_write_of_a_catch_up_check_is_noted_too(shop: Sandbox, 
 
     monkeypatch.setattr("dqshell.cluster.readiness.catch_up.next_version", no_answer)
     target = Target(shop.addresses, Network(), 1)
-    with pytest.raises(NoTestWrite, match="may be unable to commit"):
+    with pytest.raises(NoTestWrite, match="may be unable to commit") as raised:
         has_stored_test_write(shop.addresses[1], "shop", shop.nodes[1].home, target, Listener())
+    assert raised.value.advice == Facts("start each voter that is down", "again")
     with Session(shop.addresses, "shop") as session:
         session.connect()
         assert Write.of(session).hangs()
+
+
+def test_nobody_is_told_to_look_for_the_change_of_an_interrupted_test_write(shop: Sandbox, monkeypatch) -> None:
+    def interrupted(*_: object) -> None:
+        raise Abandoned("interrupted while waiting for the answer")
+
+    monkeypatch.setattr("dqshell.cluster.readiness.catch_up.next_version", interrupted)
+    with pytest.raises(Abandoned) as raised:
+        has_stored_test_write(
+            shop.addresses[1], "shop", shop.nodes[1].home, Target(shop.addresses, Network(), 1), Listener()
+        )
+    assert raised.value.advice == Facts("only a test write")
+    assert "transfer" not in raised.value.advice
+
+
+def test_undrain_beside_a_long_transaction_works_when_it_is_run_again_as_advised(shop: Sandbox) -> None:
+    node = shop.addresses[2]
+    assert run(shop, "drain", "-y", node).code == 0
+    with Session(shop.addresses, "shop") as session, session.atomic(write=True):
+        session.run("INSERT INTO t VALUES (77)")
+        failed = run(shop, "undrain", "-y", node, "shop", "--wait", "1")
+    assert (failed.code, failed.stderr) == (124, Facts("locked", "not known whether", "again when"))
+    assert run(shop, "undrain", "-y", node, "shop").stdout == Facts("has caught up")
 
 
 @pytest.mark.servers(since="1.18.3")

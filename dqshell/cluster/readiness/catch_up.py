@@ -41,7 +41,7 @@ from ...system.progress import FIRST_BYTE_WAIT_SECONDS
 from ...wire.files import FileStart
 from ..status.countdown import Countdown
 from ..status.target import Target
-from .hanging_write import noted_if_it_hangs
+from .hanging_write import IF_IT_HANGS, noted_if_it_hangs
 
 _log = Logger(__name__)
 
@@ -167,10 +167,18 @@ def _make_test_write(
         except (Busy, NotApplied, OutcomeUnknown) as error:
             gives_up = isinstance(error, Busy) and not waits_for_lock
             if gives_up or not countdown.keep_waiting(f"{error.message}; trying again"):
-                why = error.message
-                if isinstance(error, OutcomeUnknown):
-                    why = f"{error.reason}, so the cluster may be unable to commit"
-                raise NoTestWrite(f"no test write could be made in {database!r}: {why}") from None
+                raise _no_test_write(database, error) from None
+
+
+def _no_test_write(database: str, error: DatabaseError) -> NoTestWrite:
+    why = error.message
+    advice = "So it is not known whether the node has caught up."
+    if isinstance(error, OutcomeUnknown):
+        why = f"{error.reason}, so the cluster may be unable to commit"
+        advice += f" {IF_IT_HANGS} Then run this command again."
+    elif isinstance(error, Busy):
+        advice += " Run this command again when the other client's transaction has ended."
+    return NoTestWrite(f"no test write could be made in {database!r}: {why}", advice=advice)
 
 
 def _raise_version(session: Session) -> tuple[int, Shape]:

@@ -26,6 +26,8 @@ from ...errors import Error, OutcomeUnknown, ProgrammingError
 from ...system import directories, state_file
 from ..planning.drain_records import digest
 
+IF_IT_HANGS = "If writes hang, start each voter that is down, and check the disks of the others."
+
 _VERSION = 1
 _MAX_AGE_SECONDS = 24 * 3600.0
 _CHANGE_COUNTER = "SELECT hex(substr(data, 25, 4)) FROM sqlite_dbpage WHERE pgno = 1"
@@ -78,8 +80,9 @@ def noted_if_it_hangs(session: Session) -> Iterator[None]:
         with session.atomic(write=True):
             write = Write.of(session)
             yield
-    except OutcomeUnknown:
+    except OutcomeUnknown as error:
         if write is not None:
             write.note()
-        raise
+        # The usual advice is to transfer the leadership, and to look for the change.
+        raise error.amended(advice=f"That was only a test write, which changes no row. {IF_IT_HANGS}") from None
     write.forget()

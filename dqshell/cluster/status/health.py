@@ -325,6 +325,8 @@ def _why_nobody_leads(view: View, seconds: float) -> str:
     standing = answering(view)
     if _cannot_ask_enough(view):
         return "no leader was found, because too few voters can be asked"
+    if not standing.voters:
+        return "there is no leader"  # the summary says why
     if not standing.works:
         return "there is no leader, because too few voters are online"
     if seconds < ELECTION_SECONDS:
