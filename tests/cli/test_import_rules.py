@@ -61,6 +61,36 @@ def test_a_record_updates_only_the_row_that_has_its_key(tables, separator, kind)
     assert content(tables) == shown(rows)
 
 
+@pytest.mark.parametrize(
+    ("format", "constraint", "text"),
+    [
+        ("csv", "NOT NULL", "mail,name\n,third\nb,fourth\n"),
+        ("csv", "NOT NULL", "mail|name\n|third\nb|fourth\n"),
+        ("csv", "", '"mail","name"\n"","third"\n"b","fourth"\n'),
+        ("tsv", "", "mail\tname\n\tthird\nb\tfourth\n"),
+    ],
+    ids=["commas", "bars", "quotes", "tabs"],
+)
+def test_a_missing_key_that_arrives_as_an_empty_text_overwrites_no_row(tables, format, constraint, text):
+    fill(
+        tables, f"(id INTEGER PRIMARY KEY, mail TEXT {constraint} UNIQUE, name)", [[1, "", "first"], [2, "b", "second"]]
+    )
+    Path(f"t.{format}").write_text(text)
+    done = tables.load(format, "t", "--on-conflict", "update", "--on-error", "skip")
+    assert done.stderr == Facts("line 2", "no mail", "overwrite")
+    assert content(tables) == shown([[1, "", "first"], [2, "b", "fourth"]])
+    Path(f"t.{format}").write_text(text.replace("third", "first"))
+    assert tables.update(format).code == 0
+
+
+def test_an_empty_text_is_a_key_where_it_cannot_be_a_missing_one(tables):
+    fill(tables, "(a TEXT NOT NULL, b TEXT NOT NULL, c TEXT UNIQUE, note, PRIMARY KEY (a, b))", [["x", "", "", "old"]])
+    load(tables, "commas", [["a", "b", "note"], ["x", "", "by a and b"]], "--on-conflict", "update")
+    assert content(tables) == shown([["x", "", "", "by a and b"]])
+    load(tables, "commas", [["c", "note"], ['""', "by c"]], "--on-conflict", "update")
+    assert content(tables) == shown([["x", "", "", "by c"]])
+
+
 def test_an_empty_field_of_tsv_is_no_key_in_a_numeric_column(tables):
     fill(tables, "(a INT UNIQUE, note)", [["", "old"]])
     assert load(tables, "tabs", [["a", "note"], ["", "new"]], "--on-conflict", "update") == Facts("1 new", "NULL")
@@ -147,6 +177,13 @@ def test_one_notice_names_the_columns_in_which_numbers_became_texts_and_its_sql_
     assert (notice, content(tables)) == (Facts("texts", "column my qty"), shown([first, *rows]))
     tables.sql(repair)
     assert content(tables) == shown([first, *([id, NUMBERS[field], *rest] for id, field, *rest in rows)])
+
+
+def test_the_sql_of_that_notice_leaves_codes_alone(tables):
+    rows = [[0, 7], *map(list, enumerate(CODES, 1))]
+    fill(tables, "(id INTEGER PRIMARY KEY, n)", rows)
+    tables.sql(load(tables, "commas", [["id", "n"], [10, 0], [11, 0.5]], "-q").splitlines()[-1])
+    assert content(tables) == shown([*rows, [10, 0], [11, 0.5]])
 
 
 def test_a_number_that_replaces_null_gets_the_notice_and_so_does_one_at_the_prompt(tables):

@@ -190,6 +190,8 @@ class Conflicts:
         keys = self._covered_by(list(given))
         for key in keys:
             changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
+            if changes and self._may_mistake_for_empty(key):
+                steps.append(self._refusal_of_empty_key(key, new_row, changes))
             for match in self._matches(key, given, lookalikes, may_be_missing):
                 steps += self._notes_of_update(match, changes, surprises)
                 steps += self._steps_for_existing_row(match, changes)
@@ -202,6 +204,20 @@ class Conflicts:
         if self.has_ignoring_trigger:
             steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return [*steps, note(_words(notes))] if notes else steps
+
+    def _may_mistake_for_empty(self, key: Key) -> bool:
+        """Whether a record that lacks this key arrives with empty texts for it, and not with NULL."""
+        form = self._plan.form
+        if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
+            return False
+        return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
+
+    def _refusal_of_empty_key(self, key: Key, record: dict[str, str], changes: dict[str, str]) -> str:
+        """A step that fails if a record with only empty texts in this key would change a row."""
+        is_empty = " AND ".join(f"{record[name]} = ''" for name in key.columns)
+        reason = f"it has no {' and no '.join(key.columns)}, and would overwrite a row that has none either"
+        return f"""SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql}
+            WHERE {is_empty} AND {self._keys.match(key, record)} AND NOT {are_same(changes)}"""
 
     def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
         """What to note if a field's value is stored: each word, with the place of its field and its condition."""

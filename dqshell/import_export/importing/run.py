@@ -211,8 +211,8 @@ class Import:
         if numbers:
             notice = (
                 f"numbers were stored as texts in the untyped {named_columns(numbers)}, where other rows have numbers. "
-                "There, the text '9' is greater than 10. To convert all texts that SQLite can read as numbers "
-                "(007 becomes 7), run this SQL:"
+                "There, the text '9' is greater than 10. The following SQL converts such texts, also in older rows. "
+                "It skips codes such as 007, very long numbers, and numbers with a comma:"
             )
             repairs = [_turning_into_numbers(table, identifier(name)) for name in sorted(numbers)]
             self._console.caveat("\n  ".join([notice, *repairs]))
@@ -299,7 +299,9 @@ def _turning_into_blobs(table: str, column: str) -> str:
 
 def _turning_into_numbers(table: str, column: str) -> str:
     number = f"CAST({column} AS NUMERIC)"
-    return f"UPDATE {table} SET {column} = {number} WHERE typeof({column}) = 'text' AND {column} = {number};"
+    is_number = f"typeof({column}) = 'text' AND {column} = {number}"
+    is_no_code = f"{column} NOT GLOB '0[0-9]*' AND {column} NOT GLOB '+*' AND length({column}) <= 15"
+    return f"UPDATE {table} SET {column} = {number} WHERE {is_number} AND {is_no_code};"
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
