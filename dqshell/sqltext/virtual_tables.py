@@ -77,8 +77,13 @@ def _sources(schema: Sequence[SchemaObject]) -> Iterator[tuple[str, bool]]:
     for trigger in (item for item in schema if item.kind == "trigger"):
         for step in Trigger(trigger.sql).steps:
             if step.target and fold(step.target.name) in virtual:
-                yield fold(trigger.table), not _rowid_owners(list(tokens(step.sql))).isdisjoint(("new", "old"))
+                yield fold(trigger.table), _has_rowid_of_changed_row(list(tokens(step.sql)))
                 yield from _read_by(step.sql)
+
+
+def _has_rowid_of_changed_row(words: Sequence[str]) -> bool:
+    """Whether these tokens of a trigger's statement use the rowid of the row that has fired it."""
+    return not _rowid_owners(words).isdisjoint(("new", "old")) or "last_insert_rowid" in map(folded_name, words)
 
 
 def _read_by(sql: str) -> list[tuple[str, bool]]:

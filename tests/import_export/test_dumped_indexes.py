@@ -27,6 +27,7 @@ BY_ROWID = {
         CREATE VIEW shown AS SELECT * FROM numbered;
         {SEARCH} fts5 (body, content=shown, content_rowid=id); {REBUILD}""",
     "contentless": f"{PAGES} {CONTENTLESS} {FEED} VALUES (new.rowid, new.body); END; {ROWS}",
+    "last_insert_rowid": f"{PAGES} {CONTENTLESS} {FEED} VALUES (last_insert_rowid(), new.body); END; {ROWS}",
     "own content": f"""{PAGES} {SEARCH} fts4 (body); {FEED} VALUES (NEW."rowid", new.body); END; {ROWS}""",
     "trigger of a view": f"""{PAGES} {CONTENTLESS} CREATE VIEW wanted AS SELECT '' AS slug;
         CREATE TRIGGER feed INSTEAD OF INSERT ON wanted BEGIN
