@@ -260,6 +260,9 @@ def extract(
             if database in pages.bytes and not pages.bytes[database]:
                 problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
                 raise ProgrammingError(problem)
+            if database not in pages.bytes and directory.lost:
+                problem = f"the log in {place.shown} is damaged, and its readable part has no database {database!r}"
+                raise ProgrammingError(problem, advice="Try another member's directory.")
             if database not in pages.bytes:
                 names = ", ".join(sorted(pages.bytes)) or "none"
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")

@@ -82,7 +82,10 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
     for name in (definition.name for definition in definitions if definition.is_stored_table):
         table = readable.get(name)
         if table is None:
-            advice = f"It can be restored with a Python whose SQLite is as new as the server's.\n{_from_archive()}"
+            advice = (
+                "Unless the file is damaged, it can be restored with a Python whose SQLite is as new as the server's."
+                f"\n{_from_archive()}"
+            )
             yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name}", advice)
         elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
             yield Obstacle(f"the name of table {name}, or of one of its columns, is not UTF-8", _from_archive())

@@ -16,6 +16,7 @@ from ..driver import ROLE_NAMES, Value
 from ..recovery.packed import PackedFolder
 from ..sqltext.quoting import fold
 from ..system.interrupts import raise_if_interrupted
+from ..wording import plural
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
 from .clock import EntryClock
 from .following import Follower
@@ -86,7 +87,8 @@ def history(
             first = reader.index
             later = [snapshot.index for snapshot in log.snapshots if snapshot.index >= max(error.last, first)]
             end = min([last, *later])
-            change = Change("", UNREADABLE, None, None, None, why=f"{entries(first, end)} need {error.message}")
+            why = f"{entries(first, end)} {plural(end - first + 1, 'needs', 'need')} {error.message}"
+            change = Change("", UNREADABLE, None, None, None, why=why)
             yield HistoryEntry(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
             first = end + 1
 

@@ -171,9 +171,7 @@ class Moment(Collector):
             if error.errno:  # it has none if a file of an archive is damaged
                 raise cannot("read", self.log.place.shown, error, sudo=True) from None
             verify = shell_command("dqshell", "archive", "--verify", "--", self.log.place.shown)
-            damaged = DamagedSegment(
-                f"{name} is damaged: {error}", advice=f"To find all damaged files, run:\n  {verify}"
-            )
+            damaged = DamagedSegment(f"{name}: {error}", advice=f"To find all damaged files, run:\n  {verify}")
             damaged.last = self.log.ends[bisect_right(self.log.segments, name) - 1]
             raise damaged from None
 

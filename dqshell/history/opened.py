@@ -11,18 +11,26 @@ from itertools import islice
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
-from ..backups.companions import check_logs_are_readable, reading_options
+from ..backups.companions import check_logs_are_readable, logs_of, reading_options
 from ..backups.compressed import unpacked
-from ..data_directory.header import CHANGE_COUNTER_OFFSET, HEADER_SIZE, JOURNAL_MODE_OFFSET, database_size, written_by
+from ..data_directory.header import (
+    CHANGE_COUNTER_OFFSET,
+    HEADER_SIZE,
+    JOURNAL_MODE_OFFSET,
+    database_size,
+    page_count,
+    page_size,
+)
 from ..data_directory.source import PIECE_BYTES
 from ..driver import Limits, Listener, Network, Session, Value
+from ..driver.quirks.releases import MISSING_DATABASE
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, ServerFailed
 from ..errors.server_codes import CORRUPT_VTAB, failure_class
 from ..recovery import soundness
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import open_database, scratch_database
-from ..recovery.unknown_schema import cannot_read, skip_unknown
+from ..recovery.unknown_schema import skip_unknown
 from ..sqltext.schema import SchemaObject
 from ..system.atomic_file import MachineError, explained
 from ..system.interrupts import forget, note, raise_if_interrupted
@@ -107,10 +115,17 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
                 options = "mode=ro"
             connection = stack.enter_context(closing(open_database(plain, options)))
         try:
+            if _is_cut_off(file):  # only with this setting does SQLite read the pages that are left
+                connection.execute("PRAGMA writable_schema=ON")
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:
             raise _cannot_open(os.path.abspath(path), error) from None
         yield stack.enter_context(_explaining_surprises(FileNode(connection, address, file, path, unknown)))
+
+
+def _is_cut_off(file: BinaryIO) -> bool:
+    header = os.pread(file.fileno(), HEADER_SIZE, 0)
+    return os.fstat(file.fileno()).st_size < page_count(header) * page_size(header)
 
 
 def _cannot_open(name: str, error: sqlite3.Error) -> Error:
@@ -197,12 +212,6 @@ class FileNode:
                     return [f"rows may be missing or wrong, because {self.name} is damaged"]
         return []
 
-    def why_unknown(self) -> str:
-        """Say that the `unknown` objects were skipped, and whether damage is the cause."""
-        if soundness.knows_all_syntax(written_by(os.pread(self.file.fileno(), HEADER_SIZE, 0))):
-            return f"{cannot_read(self.unknown)}, so {self.name} is probably damaged"
-        return cannot_read(self.unknown)
-
     def has_changed(self) -> bool:
         """Whether something was committed to the file since it was opened."""
         return self._counter() != self._first_counter
@@ -263,17 +272,32 @@ class FileNode:
         yield _encode_rows(head, rows, DONE)
 
     def _dump(self, name: str) -> Iterator[bytes]:
-        """Yield the response to a request for a dump: the whole file, and an empty WAL."""
+        """Yield the response to a request for a dump: the whole database, and an empty WAL."""
+        if name == MISSING_DATABASE:
+            yield from _encode_files(name, self.file, 0)
+            return
         [(size,)] = self.connection.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
-        main_name, wal_name = encode_text(name), encode_text(f"{name}-wal")
-        # The body has the number of files, and the name, size and content of each. A frame counts words of 8 bytes.
-        length = 8 + len(main_name) + 8 + size + len(wal_name) + 8
-        yield pack("<IBBxx", length // 8, messages.Files.type, 0)
-        yield pack("<Q", 2) + main_name + pack("<Q", size)
-        for offset in range(0, size, PIECE_BYTES):
-            raise_if_interrupted()
-            yield os.pread(self.file.fileno(), min(PIECE_BYTES, size - offset), offset)
-        yield wal_name + bytes(8)
+        if not logs_of(self.name):
+            yield from _encode_files(name, self.file, size)
+            return
+        file, copy = scratch_database("mode=rw")  # the newest pages may be only in the WAL
+        with file, closing(copy):
+            copy.execute("PRAGMA journal_mode=OFF")
+            self.connection.backup(copy)
+            yield from _encode_files(name, file, size)
+
+
+def _encode_files(name: str, file: BinaryIO, size: int) -> Iterator[bytes]:
+    main_name, wal_name = encode_text(name), encode_text(f"{name}-wal")
+    # The body has the number of files, and the name, size and content of each. A frame counts words of 8 bytes.
+    length = 8 + len(main_name) + 8 + size + len(wal_name) + 8
+    yield pack("<IBBxx", length // 8, messages.Files.type, 0)
+    yield pack("<Q", 2) + main_name + pack("<Q", size)
+    for offset in range(0, size, PIECE_BYTES):
+        raise_if_interrupted()
+        count = min(PIECE_BYTES, size - offset)
+        yield os.pread(file.fileno(), count, offset).ljust(count, b"\0")  # a damaged file may end within a page
+    yield wal_name + bytes(8)
 
 
 class _FileStream(Stream):

@@ -24,10 +24,10 @@ from ..sqltext.schema import SchemaReader
 from ..sqltext.subquery import Subquery
 from ..sqltext.tokens import has_open_comment
 from ..sqltext.virtual_tables import tables_with_indexed_rowids
-from ..wording import plural
+from ..wording import counted, listed, plural
 from .consistent_read import Reader, read_consistently
 from .nul_texts import WholeTexts
-from .salvage import is_damage, readable_parts
+from .salvage import has_zeroed_rows, is_damage, readable_parts
 
 
 class _Rows(NamedTuple):
@@ -54,12 +54,19 @@ class SqlDump:
     """One run of `.dump`.
 
     After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake. A damaged
-    table is such a failure, but its readable rows and all other tables are written first.
+    table is such a failure, but its readable rows and all other tables are written first. `may_be_damaged`: the
+    database is from files, so each table is also searched for damage that causes no error.
     """
 
     def __init__(
-        self, session: Session, console: Console, patterns: Sequence[str], options: Collection[str] = ()
+        self,
+        session: Session,
+        console: Console,
+        patterns: Sequence[str],
+        options: Collection[str] = (),
+        may_be_damaged: bool = False,
     ) -> None:
+        self._may_be_damaged = may_be_damaged
         self._session = session
         self._reader: Reader = session
         self._schema = SchemaReader(lambda sql, params: self._reader.run(sql, params).fetchall())
@@ -71,7 +78,7 @@ class SqlDump:
         self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
         self._planned: list[_Part] = []
         self._markers: list[str] = []  # of the restores whose tables are left out
-        self._damage: Error | None = None
+        self._damage = ""  # what has shown it
         self._saved: dict[str, int] = {}  # how many rows of each damaged table were written
 
     def run(self) -> None:
@@ -107,26 +114,33 @@ class SqlDump:
     def _queries(self, reader: Reader, rows: _Rows) -> list[WholeTexts]:
         """The query for the rows of a table. If that is damaged, those for the rows that can be read."""
         names = ["_"] * len(rows.columns)
+        table = self._schema.table(rows.table) if self._may_be_damaged else None
+        if table is None:
+            return [WholeTexts(reader, rows.sql, names)]
         try:
-            return [WholeTexts(reader, rows.sql, names)]  # this reads all rows
+            if not has_zeroed_rows(reader, table):
+                return [WholeTexts(reader, rows.sql, names)]  # this reads all values
+            self._damage = self._damage or f"the table {rows.table!r} is damaged: it has zeros in place of rows"
         except Error as error:
-            table = self._schema.table(rows.table) if is_damage(error) else None
-            if table is None:
+            if not is_damage(error):
                 raise
-            self._damage = error
+            self._damage = error.reason
         parts = readable_parts(reader, table, Subquery(rows.sql, len(names)))
         self._saved[rows.table] = sum(parts.values())
         return [WholeTexts(reader, sql, names) for sql in parts]
 
     def _report_damage(self) -> None:
         """Raise Error if a table was damaged."""
-        if self._damage is None:
+        if not self._damage:
             return
-        saved = [f"{count:,} {plural(count, 'row')} of the table {name!r}" for name, count in self._saved.items()]
-        advice = f"The dump went on after the damage. It has the {' and the '.join(saved)} that could be read."
+        saved = [f"{counted(count, 'row')} of {name!r}" for name, count in self._saved.items()]
+        advice = (
+            f"From the damaged {plural(len(saved), 'table')}, the dump has what could be read: {listed(saved)}. "
+            "Rows next to the damage may have wrong values. No damage was found in the other tables."
+        )
         if not self._data_only:
-            advice += " To load it, change the ROLLBACK in its last line to COMMIT."
-        raise Error(self._damage.reason, advice=advice)
+            advice += " To load the dump, change the ROLLBACK in its last line to COMMIT."
+        raise Error(self._damage, advice=advice)
 
     def _check(self) -> None:
         """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
@@ -200,7 +214,7 @@ class SqlDump:
     def _rows(self, name: str) -> _Rows:
         columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
         if not columns:
-            advice = "To dump other tables, name them after .dump."
+            advice = "A newer SQLite has written it, or it is damaged. To dump other tables, name them after .dump."
             raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
         # Every page repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]

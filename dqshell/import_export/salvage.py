@@ -5,6 +5,9 @@ the last damaged page in reverse order. If the page with the rows 300 to 399 of 
 
     SELECT ... FROM t ORDER BY rowid LIMIT 299
     SELECT ... FROM t ORDER BY rowid DESC LIMIT 601
+
+A zeroed sector inside a page causes no error. SQLite reads each row that began there as an empty one, with the rowid 0.
+Those are left out.
 """
 
 from __future__ import annotations
@@ -23,20 +26,45 @@ def is_damage(error: Error) -> bool:
     return error.code == CORRUPT_VTAB
 
 
+def has_zeroed_rows(reader: Reader, table: Table) -> bool:
+    """Whether SQLite takes zeros for rows of this table. It reads the whole table. Raises Error."""
+    if not _key(table):
+        return False
+    count = f"SELECT count(*) FROM main.{quoted(table.name)}"
+    real_ones = f"({count} WHERE {_key(table)[0]} = 0)" if table.rowid_names else "0"
+    [(has_any,)] = reader.run(f"SELECT ({count} NOT INDEXED WHERE {_is_zeroed(table)}) > {real_ones}").fetchall()
+    return bool(has_any)
+
+
 def readable_parts(reader: Reader, table: Table, query: Subquery) -> dict[str, int]:
     """Queries for those rows of `query` that can be read, with the number of rows of each. Raises Error.
 
-    `query` is a plain SELECT on the table.
+    `query` is a SELECT on the table that ends with its name.
     """
-    key = table.rowid_names[:1] or list(map(quoted, table.primary_key))
+    key = _key(table)
     parts = {}
+    if table.rowid_names:  # a search by the key finds a real row with the rowid 0
+        sql = f"{query.sql} WHERE {key[0]} = 0"
+        parts[sql], _ = _count_readable(reader, sql, query.width)
     for direction in ("ASC", "DESC"):
-        sql = f"{query.sql} ORDER BY {', '.join(f'{name} {direction}' for name in key)}"
+        order = ", ".join(f"{name} {direction}" for name in key)
+        sql = f"{query.sql} WHERE NOT {_is_zeroed(table)} ORDER BY {order}"
         count, is_all = _count_readable(reader, sql, query.width)
-        if is_all:  # only an index is damaged
-            return {sql: count}
         parts[f"{sql} LIMIT {count}"] = count
-    return parts
+        if is_all:
+            break
+    return {sql: count for sql, count in parts.items() if count}
+
+
+def _key(table: Table) -> list[str]:
+    """The SQL for the values by which the table's rows are sorted."""
+    return [*table.rowid_names[:1]] or list(map(quoted, table.primary_key))
+
+
+def _is_zeroed(table: Table) -> str:
+    """The condition for a row of zeros. SQLite would answer the plain forms from the schema, or by a search."""
+    first = _key(table)[0]
+    return f"+{first} = 0" if table.rowid_names else f"typeof({first}) = 'null'"
 
 
 def _count_readable(reader: Reader, sql: str, width: int) -> tuple[int, bool]:

@@ -95,8 +95,8 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
-    if any(item.name == "kine" for item in node.unknown):
-        raise Error(node.why_unknown())
+    if any(item.name == "kine" for item in node.unknown):  # any SQLite can read the real definition
+        raise Error(f"{node.name} is damaged: SQLite cannot read the definition of the table kine")
     return Kine(stack.enter_context(session_on(node, database, Listener())), path)
 
 

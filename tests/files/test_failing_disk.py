@@ -326,17 +326,72 @@ def test_damage_to_the_first_page_is_named(
     data = bytearray(spoil((originals.folder / "backup" / "k8s.db").read_bytes()))
     data[96:100] = (3_008_000).to_bytes(4, "big") if any(data[:100]) else bytes(4)  # no SQLite is older than the node's
     (path := tmp_path / "k8s.db").write_bytes(data)
-    for words in (["k8s", ".dump"], ["kube", "history", "-A"]):
+    for words in (["k8s", ".dump"], ["kube", "history", "-A"], ["size"]):
         done = within(*words, "--directory", str(path))
         assert (done.code, done.stderr) == (1, Facts("damaged"))
 
 
-def test_a_zeroed_sector_that_no_query_notices_is_reported(tmp_path: Path) -> None:
+def rows_in_dump(dump: str) -> set[tuple[object, ...]]:
+    """Load it as the hint says, and return the rows of `t`."""
+    start, _, last_line = dump.rstrip().rpartition("\n")
+    assert last_line.startswith("ROLLBACK")
+    with closing(sqlite3.connect(":memory:")) as loaded:
+        loaded.executescript(f"{start}\nCOMMIT")
+        return set(loaded.execute("SELECT * FROM t"))
+
+
+@pytest.mark.parametrize("definition", ["(id INTEGER PRIMARY KEY, v)", "(id, v)", "(id PRIMARY KEY, v) WITHOUT ROWID"])
+def test_a_zeroed_sector_that_no_query_notices_invents_no_rows_in_a_dump(definition: str, tmp_path: Path) -> None:
     path = tmp_path / "shop.db"
-    data = table_file(path, "(id INTEGER PRIMARY KEY, v)", 1000)
+    data = table_file(path, definition, 1000)
+    assert within("--directory", str(path), "-e", ".dump").code == 0  # a real row may have the rowid 0
     at = 4 * 4096 + 2048
     path.write_bytes(data[:at] + bytes(SECTOR_BYTES) + data[at + SECTOR_BYTES :])
-    assert within("-q", "--directory", str(path), "-e", ".dump").stderr == Facts(f"{path} is damaged")
+    assert within("-q", "--directory", str(path), "-e", "SELECT 1").stderr == Facts(f"{path} is damaged")
+    done = within("--directory", str(path), "-e", ".dump")
+    saved = rows_in_dump(done.stdout)
+    assert (done.code, done.stderr) == (1, Facts("damaged", f"{len(saved):,} rows of 't'"))
+    real = {(id, f"row {id}.".ljust(100)) for id in range(1000)}
+    assert len(saved - real) <= 1  # the row that ends in the sector
+    assert len(real - saved) <= 40
+    assert min(real) in saved
+
+
+def test_a_dump_has_the_rows_of_a_file_that_is_cut_off(tmp_path: Path) -> None:
+    path = tmp_path / "shop.db"
+    path.write_bytes(table_file(path, "(id INTEGER PRIMARY KEY, v)", 1000)[:50_000])
+    done = within("--directory", str(path), "-e", ".dump t")
+    assert (done.code, done.stderr) == (1, Facts(f"{path} is damaged"))
+    assert len(rows_in_dump(done.stdout)) > 300
+
+
+def test_a_sound_file_with_newer_syntax_is_not_called_damaged(tmp_path: Path) -> None:
+    path = tmp_path / "shop.db"
+    with closing(sqlite3.connect(path)) as connection:
+        connection.executescript("""CREATE TABLE t(a); CREATE VIEW v AS SELECT 1; PRAGMA writable_schema=ON;
+            UPDATE sqlite_master SET sql = 'CREATE VIEW v AS SELECT max(a NEWER THAN 1) FROM t' WHERE name = 'v'""")
+    done = within("--directory", str(path), "-e", "SELECT count(*) FROM t")
+    assert (done.code, done.stderr, "damaged" in done.stderr) == (0, Facts("cannot read", "view v"), False)
+
+
+def test_a_file_is_read_and_copied_with_the_pages_of_its_wal(tmp_path: Path) -> None:
+    path, copy = tmp_path / "shop.db", tmp_path / "copy.db"
+    with closing(sqlite3.connect(path)) as connection:
+        connection.executescript("PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT 7 AS a")
+        assert within("--directory", str(path), "-e", "SELECT a FROM t").stdout == "7\n"
+        assert within("--directory", str(path), "-e", f".backup {copy}").code == 0
+    with closing(sqlite3.connect(copy)) as connection:
+        assert connection.execute("SELECT a FROM t").fetchall() == [(7,)]
+
+
+def test_a_backup_from_a_log_whose_start_is_damaged_says_so(originals: Originals, tmp_path: Path) -> None:
+    path = copy_of(originals, "whole-log", "", tmp_path / "copy")
+    for snapshot in path.glob("snapshot-*"):
+        snapshot.unlink()
+    first = min(path.glob("0*"))
+    first.write_bytes(bytes(SECTOR_BYTES) + first.read_bytes()[SECTOR_BYTES:])
+    done = within("backup", "k8s", str(tmp_path / "saved.db"), "--directory", str(path))
+    assert (done.code, done.stderr) == (1, Facts("damaged"))
 
 
 def test_a_name_that_is_not_utf8_is_no_bug(tmp_path: Path) -> None:

@@ -187,7 +187,7 @@ class TableRestore(restore.Restore):
             yield self._describe_cascade(others)
 
     def _describe_cascade(self, others: list[str]) -> str:
-        text = f"deletions may have cascaded into {named(*others)}, which this does not restore"
+        text = f"deletions may have cascaded into {named(*others)}, which you have not named"
         try:
             needed = self._with_needed(others)
         except Refused as error:

@@ -6,7 +6,7 @@ import os
 
 import click
 
-from ...backups.compressed import is_sqlite_file, why_not_sqlite_file
+from ...backups.compressed import check_head, is_sqlite_file, why_not_sqlite_file
 from ...errors import InterfaceError
 from ...history.opened import session_on
 from ...sql.executor import check_reads
@@ -38,6 +38,8 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
     console = call.console
     database = database or None
     is_named = database is not None
+    if directory is not None:
+        check_head(directory, directory)
     is_file = directory is not None and is_sqlite_file(directory)  # it holds only one database, which needs no name
     if database is None and not is_file:
         database = configured_database(call)

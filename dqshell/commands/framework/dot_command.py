@@ -34,6 +34,7 @@ class Shell(Protocol):
 
     chosen: ChosenSettings
     console: Console
+    is_on_files: bool
     left_with: int | None
     failures: Failures
     position: Position

@@ -115,7 +115,7 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
         return
     from ...import_export.dumping import SqlDump
 
-    SqlDump(shell.session, shell.console, words, options).run()
+    SqlDump(shell.session, shell.console, words, options, may_be_damaged=shell.is_on_files).run()
 
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:

@@ -92,7 +92,7 @@ class Interpreter:
         self.left_with: int | None = None  # the exit code that the user has chosen
         self.left_out: list[Item] = []  # typed input behind a failure; the prompt reports and clears it
         self._commands = commands
-        self.is_guarded = True  # whether to warn of statements that would break a running Kubernetes
+        self.is_on_files = False  # the database was opened from files, and not on a cluster
         self._guard = Guard(console)
         self.script = ""  # the path of the innermost script, if it has one
         self._depth = 0  # level of nested scripts
@@ -460,7 +460,7 @@ class Interpreter:
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
         """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""
-        if not self.is_guarded:
+        if self.is_on_files:  # the nodes are stopped, and Kubernetes reads all rows anew when they start
             return False
         with self.console.checking():
             return self._guard.check(statement, self.session, is_typed, self._one_transaction is not None)

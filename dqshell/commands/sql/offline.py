@@ -120,7 +120,7 @@ def _report_flaws(console: Console, node: FileNode) -> None:
     for caveat in node.damage_caveats():
         console.caveat(caveat)
     if node.unknown:
-        console.caveat(f"left out: {node.why_unknown()}")
+        console.caveat(f"left out: {cannot_read(node.unknown)}")
 
 
 def _report_moment(console: Console, log: Log, database: str, index: int) -> None:

@@ -222,7 +222,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
             output.attend(session)
             interpreter = _interpreter(call, statements, session, OFFLINE_COMMANDS)
-            interpreter.is_guarded = False  # the nodes are stopped, and Kubernetes reads all rows anew when they start
+            interpreter.is_on_files = True
             code = feed(interpreter, call, statements)
         if code == ExitCode.OK:
             data.write_changes(output, values["cluster"], unsafe=values["unsafe"])

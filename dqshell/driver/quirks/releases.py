@@ -159,10 +159,12 @@ REFUSES_LARGE_MESSAGES = Releases("1.18.7", "")
 KINDS = Releases("", "1.11.1"), Releases("1.12.0", "1.18.1"), Releases("1.18.2", "1.18.2"), Releases("1.18.3", "")
 """All kinds, the oldest first."""
 
+MISSING_DATABASE = "dqshell asks for a name that does not exist"
+
 QUESTIONS = (
     (Leader(), 255),  # since 1.12.0, this schema is refused
     (QuerySql(0, "SELECT 1"), 2),  # since 1.18.2, it is refused with code 1
-    (Dump("dqshell asks for a name that does not exist"), 0),  # since 1.18.3, this is an error
+    (Dump(MISSING_DATABASE), 0),  # since 1.18.3, this is an error
 )
 """What `identify` asks, with the schema of each request."""
 
