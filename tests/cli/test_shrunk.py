@@ -304,7 +304,7 @@ def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, dat
 def test_undrain_asks_for_no_copy_of_a_database_that_may_have_shrunk(nodes, database, dumps) -> None:
     shrink(nodes, database)
     done = run(nodes, "undrain", "--yes", follower(nodes), database)
-    assert (done.code, done.stdout, done.stderr, dumps) == (0, Facts("follows the leader"), Facts("not checked"), [])
+    assert (done.code, done.stdout, dumps) == (0, Facts("has caught up"), [])  # it reads the node's log instead
 
 
 @crashing

@@ -50,6 +50,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("monitoring.examination._OPTIONAL_TESTS", "--prove"),  # only `health` shows these
     ("monitoring.examination._OPTIONAL_TESTS", "--write"),
     ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
+    ("cluster.maintenance.catch_up_check.how_to_check", "--write"),  # likewise
 }
 
 

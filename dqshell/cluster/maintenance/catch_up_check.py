@@ -84,7 +84,7 @@ def choose_check(
     """None if there is no way. `directory`: the one that the node runs on, or "". Raises DatabaseError."""
     danger = why_unsafe(address, database, target, listener)
     if danger and not directory:
-        listener.detail(f"without its log, dqshell cannot check {address}: {danger}")
+        listener.detail(f"{address} cannot be checked without its log: {danger}")
         return None
     return CatchUpCheck(address, database, directory, is_required=not danger)
 
@@ -98,7 +98,7 @@ def not_checked(nodes: Sequence[Member], database: str) -> str:
     """The notice about nodes that may lag, with the command that finds out. `database`: the application's, or ""."""
     text = f"whether {listed([node.address for node in nodes])} {plural(len(nodes), 'has', 'have')} caught up"
     if database:
-        text += f", because dqshell cannot read {plural(len(nodes), 'its log', 'their logs')} from here"
+        text += f", because {plural(len(nodes), 'its log', 'their logs')} cannot be read from here"
     return f"not checked: {text}. {how_to_check(nodes, database)}"
 
 
