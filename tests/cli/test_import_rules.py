@@ -77,10 +77,18 @@ def test_a_missing_key_that_arrives_as_an_empty_text_overwrites_no_row(tables, f
     )
     Path(f"t.{format}").write_text(text)
     done = tables.load(format, "t", "--on-conflict", "update", "--on-error", "skip")
-    assert done.stderr == Facts("line 2", "no mail", "overwrite")
+    assert done.stderr == Facts("line 2", "key (mail) is empty", "overwrite")
     assert content(tables) == shown([[1, "", "first"], [2, "b", "fourth"]])
     Path(f"t.{format}").write_text(text.replace("third", "first"))
     assert tables.update(format).code == 0
+
+
+def test_a_second_key_finds_the_row_whose_first_one_is_empty(tables):
+    fill(tables, "(mail TEXT NOT NULL UNIQUE, phone TEXT NOT NULL UNIQUE, name)", [["", "555", "Ann"]])
+    records = [["mail", "phone", "name"], ["", "555", "Anna"], ["", "556", "Bob"]]
+    Path("t.csv").write_text("\n".join(map(",".join, records)))
+    assert tables.load("csv", "t", "--on-conflict", "update", "--on-error", "skip").stderr == Facts("line 3", "empty")
+    assert content(tables) == shown([["", "555", "Anna"]])
 
 
 def test_an_empty_text_is_a_key_where_it_cannot_be_a_missing_one(tables):

@@ -191,7 +191,7 @@ class Conflicts:
         for key in keys:
             changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
             if changes and self._may_mistake_for_empty(key):
-                steps.append(self._refusal_of_empty_key(key, new_row, changes))
+                steps.append(self._refusal_of_empty_key(key, keys, new_row, changes))
             for match in self._matches(key, given, lookalikes, may_be_missing):
                 steps += self._notes_of_update(match, changes, surprises)
                 steps += self._steps_for_existing_row(match, changes)
@@ -212,12 +212,19 @@ class Conflicts:
             return False
         return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
 
-    def _refusal_of_empty_key(self, key: Key, record: dict[str, str], changes: dict[str, str]) -> str:
-        """A step that fails if a record with only empty texts in this key would change a row."""
-        is_empty = " AND ".join(f"{record[name]} = ''" for name in key.columns)
-        reason = f"it has no {' and no '.join(key.columns)}, and would overwrite a row that has none either"
-        return f"""SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql}
-            WHERE {is_empty} AND {self._keys.match(key, record)} AND NOT {are_same(changes)}"""
+    def _refusal_of_empty_key(
+        self, key: Key, keys: Sequence[Key], record: dict[str, str], changes: dict[str, str]
+    ) -> str:
+        """A step that fails if only the empty texts in this key lead a record to a row that it would change."""
+
+        def is_empty(one: Key) -> str:
+            return " AND ".join(f"{record[name]} = ''" for name in one.columns)
+
+        by_others = [f"{self._keys.match(one, record)} AND NOT ({is_empty(one)})" for one in keys if one is not key]
+        conditions = [is_empty(key), self._keys.match(key, record), f"NOT {are_same(changes)}"]
+        conditions += [f"({is_found}) IS NOT 1" for is_found in by_others]
+        reason = f"its key ({', '.join(key.columns)}) is empty, so it would overwrite the row that has an empty key"
+        return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
 
     def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
         """What to note if a field's value is stored: each word, with the place of its field and its condition."""
