@@ -7,7 +7,8 @@ the last damaged page in reverse order. If the page with the rows 300 to 399 of 
     SELECT ... FROM t ORDER BY rowid DESC LIMIT 601
 
 A zeroed sector inside a page causes no error. SQLite reads each row that began there as an empty one, with the rowid 0.
-Those are left out.
+Of a row that began just before the sector, only a part of the rowid may be left. So a damaged table's empty rows are
+left out.
 """
 
 from __future__ import annotations
@@ -44,11 +45,11 @@ def readable_parts(reader: Reader, table: Table, query: Subquery) -> dict[str, i
     key = _key(table)
     parts = {}
     if table.rowid_names:  # a search by the key finds a real row with the rowid 0
-        sql = f"{query.sql} WHERE {key[0]} = 0"
+        sql = f"{query.sql} WHERE {key[0]} = 0 AND {_has_values(table)}"
         parts[sql], _ = _count_readable(reader, sql, query.width)
     for direction in ("ASC", "DESC"):
         order = ", ".join(f"{name} {direction}" for name in key)
-        sql = f"{query.sql} WHERE NOT {_is_zeroed(table)} ORDER BY {order}"
+        sql = f"{query.sql} WHERE NOT {_is_zeroed(table)} AND {_has_values(table)} ORDER BY {order}"
         count, is_all = _count_readable(reader, sql, query.width)
         parts[f"{sql} LIMIT {count}"] = count
         if is_all:
@@ -65,6 +66,15 @@ def _is_zeroed(table: Table) -> str:
     """The condition for a row of zeros. SQLite would answer the plain forms from the schema, or by a search."""
     first = _key(table)[0]
     return f"+{first} = 0" if table.rowid_names else f"typeof({first}) = 'null'"
+
+
+def _has_values(table: Table) -> str:
+    """The condition that a row has a value apart from its rowid, and one wherever it must have one."""
+    columns = [one for one in table.writable_columns if not (one.key_position and table.is_keyed_by_rowid)]
+    is_given = {column: f"typeof({quoted(column.name)}) <> 'null'" for column in columns}
+    if required := [is_given[column] for column in columns if column.is_not_null]:
+        return joined(" AND ", required)
+    return f"({joined(' OR ', list(is_given.values()))})" if columns else "1"
 
 
 def _count_readable(reader: Reader, sql: str, width: int) -> tuple[int, bool]:

@@ -357,6 +357,20 @@ def test_a_zeroed_sector_that_no_query_notices_invents_no_rows_in_a_dump(definit
     assert min(real) in saved
 
 
+@pytest.mark.parametrize("constraint", ["", "NOT NULL"])
+def test_the_dump_can_be_loaded_whichever_sector_is_zeroed(constraint: str, tmp_path: Path) -> None:
+    path = tmp_path / "shop.db"
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute(f"CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT {constraint}, v {constraint})")
+        connection.executemany("INSERT INTO t VALUES (?, ?, ?)", [(id, f"name {id}", id * 3) for id in range(1, 1500)])
+    data = path.read_bytes()
+    for at in range(17 * SECTOR_BYTES, 32 * SECTOR_BYTES, SECTOR_BYTES):
+        path.write_bytes(data[:at] + bytes(SECTOR_BYTES) + data[at + SECTOR_BYTES :])
+        saved = rows_in_dump(within("--directory", str(path), "-e", ".dump").stdout)
+        assert len(saved) > 1200
+        assert [row for row in saved if row[1:] == (None, None)] == []
+
+
 def test_a_dump_has_the_rows_of_a_file_that_is_cut_off(tmp_path: Path) -> None:
     path = tmp_path / "shop.db"
     path.write_bytes(table_file(path, "(id INTEGER PRIMARY KEY, v)", 1000)[:50_000])
