@@ -136,7 +136,8 @@ class SqlDump:
         saved = [f"{counted(count, 'row')} of {name!r}" for name, count in self._saved.items()]
         advice = (
             f"From the damaged {plural(len(saved), 'table')}, the dump has what could be read: {listed(saved)}. "
-            "Rows next to the damage may have wrong values. No damage was found in the other tables."
+            "No damage was found in the other tables. A row next to the damage may have wrong values. If it violates "
+            "a constraint, delete its line."
         )
         if not self._data_only:
             advice += " To load the dump, change the ROLLBACK in its last line to COMMIT."

@@ -371,6 +371,18 @@ def test_the_dump_can_be_loaded_whichever_sector_is_zeroed(constraint: str, tmp_
         assert [row for row in saved if row[1:] == (None, None)] == []
 
 
+def test_a_dump_loads_without_the_line_that_violates_a_constraint(tmp_path: Path) -> None:
+    path = tmp_path / "shop.db"
+    data = table_file(path, "(id INTEGER PRIMARY KEY, v CHECK (length(v) = 100))", 1000)
+    at = 4 * 4096 + 2048
+    path.write_bytes(data[:at] + bytes(SECTOR_BYTES) + data[at + SECTOR_BYTES :])
+    done = within("--directory", str(path), "-e", ".dump")
+    assert done.stderr == Facts("violates a constraint, delete its line")
+    with pytest.raises(sqlite3.IntegrityError):
+        rows_in_dump(done.stdout)
+    assert len(rows_in_dump(re.sub(r"(?m)^.*char\(0\).*\n", "", done.stdout))) > 950
+
+
 def test_a_dump_has_the_rows_of_a_file_that_is_cut_off(tmp_path: Path) -> None:
     path = tmp_path / "shop.db"
     path.write_bytes(table_file(path, "(id INTEGER PRIMARY KEY, v)", 1000)[:50_000])
