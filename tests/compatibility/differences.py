@@ -77,6 +77,11 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
+        "Only wording: on a node's machine, `undrain` says that it has caught up, where it said 'not checked'.",
+        {"de4d7f1": "test_undrain_asks_for_no_copy_of_a_database_that_may_have_shrunk"},
+        sometimes=True,
+    ),
+    Difference(
         "In a column without a type, `import` replaced a number by a text, and added texts to numbers in silence.",
         {
             "de4d7f1": """test_edits_are_applied_however_small_they_are

@@ -273,9 +273,9 @@ def test_all_commands_and_options_are_still_there(old: Program) -> None:
         if not re.match(rf"Usage: dqshell {' '.join(words)}", within(*words, "--help").stdout):
             missing.append(words)
         for flags in re.findall(r"^  (-[\w-]+(?:(?:,| /) -[\w-]+)*)", done.stdout, re.MULTILINE):
-            missing += [
-                [*words, flag] for flag in re.split(", | / ", flags) if within(*words, flag, "1", "--help").code
-            ]
+            refused = [flag for flag in re.split(", | / ", flags) if within(*words, flag, "1", "--help").code]
+            # A line of the description may begin with another command's option, so the release is asked, too.
+            missing += [[*words, flag] for flag in refused if not old.run(*words, flag, "1", "--help").code]
     assert len(waiting) > 25
     assert missing == []
 
