@@ -315,7 +315,7 @@ def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim
         errors = victim.run(session, ("CREATE TABLE t (n)",))
     assert isinstance(errors[0], NodeUnreachable)
     assert "when the database" in errors[0].message
-    assert victim.pid is None
+    wait_until(lambda: victim.pid is None, "the node has not crashed")  # its connections end before its process does
 
 
 @pytest.mark.slow
@@ -324,7 +324,7 @@ def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim
 def test_a_name_that_is_too_long_crashes_the_node(victim: Victim) -> None:
     with Session(victim.cluster.addresses, "x" * 600, limits=Limits(step=1.0, wait=0.5), unsafe=True) as session:
         victim.run(session, ("SELECT 1",))
-    assert victim.pid is None
+    wait_until(lambda: victim.pid is None, "the node has not crashed")
 
 
 def test_more_parameters_than_fit_into_a_byte_do_not_become_null(victim: Victim, database: str) -> None:
