@@ -38,6 +38,9 @@ UNRELIABLE = {
     "tests/cli/test_scripts.py::test_a_script_whose_output_is_full_can_be_resumed_as_its_error_says": (
         "if the server pauses, a later statement notices the full output"
     ),
+    "tests/driver/test_guard.py::test_a_name_that_is_too_long_crashes_the_node": (
+        "a node that an earlier test has restarted may only close the connection"
+    ),
     "tests/driver/test_current.py::test_what_was_read_before_the_leadership_moved_is_in_doubt": (
         "in d110a99, the test before it leaves it 0.1 s for an election; test_stale_reads.py has the same test"
     ),
