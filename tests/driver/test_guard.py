@@ -6,6 +6,7 @@ one at hand. Releases of one kind die in different ways, so only slow tests clai
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
@@ -321,12 +322,13 @@ def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim
 @pytest.mark.slow
 @pytest.mark.servers(since="1.17")
 @pytest.mark.servers(before="1.18.2")
-def test_a_name_that_is_too_long_ends_the_connection_or_the_node(victim: Victim) -> None:
-    """A new node crashes. One that was restarted may only close the connection."""
-    with Session(victim.cluster.addresses, "x" * 600, limits=Limits(step=1.0, wait=0.5), unsafe=True) as session:
-        [error] = victim.run(session, ("SELECT 1",))
-    assert isinstance(error, NodeUnreachable)
-    assert "when the database" in error.message
+def test_a_name_that_is_too_long_crashes_the_node(launcher: list[str]) -> None:
+    """It needs a new node, because one that an earlier test has restarted may only close the connection."""
+    with closing(Victim(launcher)) as victim:
+        victim.assert_well()
+        with Session(victim.cluster.addresses, "x" * 600, limits=Limits(step=1.0, wait=0.5), unsafe=True) as session:
+            victim.run(session, ("SELECT 1",))
+        wait_until(lambda: victim.pid is None, "the node has not crashed")
 
 
 def test_more_parameters_than_fit_into_a_byte_do_not_become_null(victim: Victim, database: str) -> None:
